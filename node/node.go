@@ -386,6 +386,7 @@ func (n *Node) Run(ctx context.Context) error {
 		{"database", n.db.Run}, // It stops after its users.
 		{"calls", n.calls.Run},
 		{"sessions", n.sessions.Run},
+		{"erasures", n.finishErasures},
 		{"broadcasts", n.broadcasts.Service.Run},
 		{"projects", n.registry.Run}, // It stops before the parts whose data it purges.
 		{"meter", n.meter.Run},       // So does this.

@@ -224,19 +224,9 @@ func (s *Service) EraseIn(ctx context.Context, in mesh.Project, user string) (id
 	})
 	s.mu.Unlock()
 	for _, r := range found {
-		var problem error
-		alone := r.Request.Kind != OfRoom && !slices.ContainsFunc(r.users(), func(other string) bool { return other != user })
-		switch {
-		case !r.Ended():
-		case !alone:
-			problem = s.purgeEverywhere(ctx, &purge{Recording: *r, User: user})
-		default:
-			if problem = s.purgeEverywhere(ctx, &purge{Recording: *r}); problem == nil && !r.wroteToABucket() {
-				s.bury(r)
-				continue
-			}
+		if deleted, problem := s.eraseFrom(ctx, r, user); !deleted {
+			ids, err = append(ids, r.ID), errors.Join(err, problem)
 		}
-		ids, err = append(ids, r.ID), errors.Join(err, problem)
 	}
 	return ids, err
 }

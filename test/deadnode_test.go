@@ -66,14 +66,15 @@ func TestGatheredAnswersNameTheNodeThatTheyLack(t *testing.T) {
 		a.answers(t, http.StatusOK, backend, "PUT /v1/users/bob", `{"name":"Bob"}`)
 		const lacksC = `"missing":\[\{"node":"c"`
 		gathered := map[string]string{
-			"/v1/mesh":                   lacksC + `[^}]*"region":"eu-west"`,
-			"/v1/mesh?project=shop":      `\{"node":"c","problem":`,
-			"/v1/usage":                  lacksC,
-			"/v1/audit":                  lacksC,
-			"/v1/projects/shop":          lacksC,
-			"/v1/projects/shop/activity": lacksC,
-			"/v1/projects/shop/usage":    `"complete":false.*` + lacksC,
-			"/v1/projects/-/usage":       `"complete":false.*` + lacksC,
+			"/v1/mesh":                     lacksC + `[^}]*"region":"eu-west"`,
+			"/v1/mesh?project=shop":        `\{"node":"c","problem":`,
+			"/v1/usage":                    lacksC,
+			"/v1/audit":                    lacksC,
+			"/v1/projects/shop":            lacksC,
+			"/v1/projects/shop/activity":   lacksC,
+			"/v1/projects/shop/recordings": lacksC,
+			"/v1/projects/shop/usage":      `"complete":false.*` + lacksC,
+			"/v1/projects/-/usage":         `"complete":false.*` + lacksC,
 		}
 		for path, lacks := range gathered {
 			assert.NotRegexp(t, lacks, b.asOperator(t, http.MethodGet, path, ""), path)
@@ -84,6 +85,8 @@ func TestGatheredAnswersNameTheNodeThatTheyLack(t *testing.T) {
 		for path, lacks := range gathered {
 			assert.Regexp(t, lacks, b.asOperator(t, http.MethodGet, path, ""), path)
 		}
+		_, text := b.ask(t, backend, http.MethodGet, "/v1/recordings", "")
+		assert.Regexp(t, lacksC, text)
 		assert.Contains(t, b.asOperator(t, http.MethodDelete, "/v1/users/bob?project=shop", ""), `"nodes_not_reached":["c"]`)
 		b.asOperator(t, http.MethodDelete, "/v1/projects/trial", "")
 		assert.Regexp(t, lacksC, b.asOperator(t, http.MethodGet, "/v1/projects/trial", ""), "it may have data of the project")
@@ -102,6 +105,48 @@ func TestListOfRoomsNamesAnOwnerThatDoesNotAnswer(t *testing.T) {
 		kill(t, b, c) // Without a quorum their rooms get no other owner.
 		time.Sleep(15 * time.Second)
 		require.Regexp(t, `"missing":\[\{"node":"[bc]".*"node":"[bc]"`, a.asOperator(t, http.MethodGet, rooms, ""))
+	})
+}
+
+func TestErasureFinishesWhenANodeReturnsAfterADay(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		configs := auditedMachines(t)
+		a, b, c := runReady(t, configs[0]), runReady(t, configs[1]), runReady(t, configs[2])
+		requireOneMesh(t, 3, a, b, c)
+		backend := defaultApplication.sign(t, token.Claims{Grant: token.Grant{RoomCreate: true}})
+		moderate := func(n *testNode, room, who string) {
+			moderator := defaultApplication.sign(t, token.Claims{Grant: token.Grant{RoomAdmin: true, Room: room}})
+			n.ask(t, moderator, http.MethodPost, "/twirp/livekit.RoomService/RemoveParticipant",
+				`{"room":"`+room+`","identity":"`+who+`"}`)
+		}
+		fileOfC := func() string {
+			text, err := os.ReadFile(configs[2].AuditFile)
+			require.NoError(t, err)
+			return string(text)
+		}
+		a.answers(t, http.StatusOK, backend, "PUT /v1/users/maria", `{"name":"M"}`)
+		moderate(c, "before", "maria")
+		moderate(c, "before", "bob")
+		kill(t, c)
+		require.Contains(t, fileOfC(), "room/before/participant/maria")
+		b.awaitMissing(t)
+		b.answers(t, http.StatusOK, backend, "DELETE /v1/users/maria", "")
+
+		// The others are stopped meanwhile: they remember the erasure only by their disks, and a day passes at once.
+		kill(t, a, b)
+		time.Sleep(24 * time.Hour)
+		a, b = runNode(t, configs[0]), runNode(t, configs[1])
+		a.awaitReady(t)
+		b.awaitReady(t)
+		c = runReady(t, configs[2])
+		moderate(c, "after", "maria") // somebody who has got the ID since
+		time.Sleep(30 * time.Second)
+		for _, log := range []string{fileOfC(), b.asOperator(t, http.MethodGet, "/v1/audit", "")} {
+			assert.Contains(t, log, "room/before/participant/(erased)")
+			assert.Contains(t, log, "room/before/participant/bob")
+			assert.Contains(t, log, "room/after/participant/maria")
+			assert.Equal(t, 1, strings.Count(log, "maria"))
+		}
 	})
 }
 

@@ -1,0 +1,57 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/meridian-sfu/meridian/calls"
+	"github.com/meridian-sfu/meridian/internal/logonce"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
+)
+
+// This file finishes erasures from their tombstones in Raft: those that came while this node was down or cut off, or
+// that failed here, and those that had to wait for the end of a recording. Only what is older than the erasure goes,
+// because somebody else may have the ID by now.
+
+const erasureInterval = 5 * time.Second
+
+// finishErasures runs until ctx ends. It keeps nothing on disk, and so goes through all tombstones after a start.
+func (n *Node) finishErasures(ctx context.Context) error {
+	var (
+		tombstones   calls.Tombstones
+		digest, done uint64 // of the tombstones that are known, and of those that the files have got
+		recording    bool   // A recording still has an erased user.
+		logged       logonce.Latest
+	)
+	recordings := n.recordings.NewEraser()
+	for wait.For(ctx, erasureInterval) {
+		if now := n.calls.Tombstones(); now != tombstones {
+			tombstones, digest = now, now.Digest()
+		}
+		if digest == 0 || digest == done && !recording {
+			continue
+		}
+		var inFiles, inRecordings error
+		if digest != done {
+			if inFiles = n.eraseFromFiles(ctx, tombstones); inFiles == nil {
+				done = digest
+			}
+		}
+		recording, inRecordings = recordings.Erase(ctx, tombstones.ErasedAt)
+		err := errors.Join(inFiles, inRecordings)
+		if logged.IsNew(err) && ctx.Err() == nil {
+			n.log.Warn("the erasure of a user is not finished on this node, and is tried again", "err", err)
+		}
+		if err != nil {
+			wait.For(ctx, time.Minute)
+		}
+	}
+	return nil
+}
+
+func (n *Node) eraseFromFiles(ctx context.Context, tombstones calls.Tombstones) error {
+	_, inWebhooks := n.webhooks.EraseIn(ctx, mesh.DefaultProject, "") // It drops the delivered events of all projects.
+	return errors.Join(n.audit.EraseEarlier(ctx, tombstones.ErasedAt), inWebhooks, n.calls.CompactPending(ctx))
+}
