@@ -123,7 +123,7 @@ function Overview({ mesh, token, project, room, ready, onRoom }: { mesh: Mesh; t
       {nodesDown.filter((n) => n.state === 'missing').map((n) => (
         <div key={n.id} className="problem" role="note">
           <AlertIcon />
-          <div><strong>{n.id} is down.</strong> It is {n.why}. Start it, or revoke it if it is gone for good.</div>
+          <div><strong>{n.id} is down.</strong> It has been {n.why}. Start it, or revoke it if it is gone for good.</div>
         </div>
       ))}
       {mesh.nodes.flatMap((n) => (n.view?.warnings ?? []).map((warning) => (
