@@ -28,7 +28,7 @@ func badRequest(text string) error   { return &RefusedError{http.StatusBadReques
 
 // admit parses a join request and checks everything that does not depend on the room. The error is a *RefusedError.
 func (s *Server) admit(r *http.Request, rt route) (JoinRequest, error) {
-	claims, err := s.authenticate(r)
+	claims, err := s.verify(r) // A revoked token is refused last: the answer to a resume depends on the request.
 	if err != nil {
 		return JoinRequest{}, err
 	}
@@ -70,10 +70,19 @@ func (s *Server) Admit(r *http.Request) (JoinRequest, error) {
 	j := JoinRequest{Claims: claims, RemoteAddr: s.cfg.ClientAddr(r)}
 	j.Client.Protocol = minProtocol
 	j.Client.fillFromUserAgent(r.UserAgent())
-	return j, cmp.Or(s.checkRevocation(claims), j.validate())
+	return j, j.validate()
 }
 
+// authenticate returns the claims of a request's token, if that allows joining and is not revoked.
 func (s *Server) authenticate(r *http.Request) (*token.Claims, error) {
+	claims, err := s.verify(r)
+	if err != nil {
+		return nil, err
+	}
+	return claims, s.checkRevocation(claims)
+}
+
+func (s *Server) verify(r *http.Request) (*token.Claims, error) {
 	raw, ok := token.FromRequest(r)
 	if !ok {
 		return nil, unauthorized("permissions denied: no access token")
