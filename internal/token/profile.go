@@ -9,9 +9,12 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// maxProfileBytes limits name, metadata and attributes in a token created by WithProfile. Clients send tokens in the request URL,
-// for which proxies allow 8 kB by default.
+// maxProfileBytes limits name, metadata and attributes in a token created by WithProfile, unless the token that it
+// comes from had more. Clients send tokens in the request URL, for which proxies allow 8 kB by default.
 const maxProfileBytes = 1 << 10
+
+// profileGrowth is the space in such a longer token for the small attributes that clients set about their media.
+const profileGrowth = 128
 
 // Profile returns a hash of the bearer's name, metadata and attributes in the token. It is never 0. Tokens created by WithProfile
 // keep the hash of the original token.
@@ -33,7 +36,7 @@ func (c *Claims) WithProfile(name, metadata string, attributes map[string]string
 	d := *c.Clone()
 	d.profile = c.Profile()
 	d.Name, d.Metadata, d.Attributes = "", "", nil
-	left := maxProfileBytes
+	left := max(maxProfileBytes, len(c.Name)+len(c.Metadata)+mesh.AttributesBytes(c.Attributes)+profileGrowth)
 	if len(name) <= left {
 		d.Name, left = name, left-len(name)
 	}
