@@ -48,9 +48,12 @@ var errRoomsUnknown = api.Fail(api.ErrUnavailable, "this node has not reached a 
 
 // apiError converts errors of the directory.
 func apiError(err error) error {
+	_, refused := errors.AsType[*directory.RefusedError](err)
 	switch {
 	case err == nil:
 		return nil
+	case refused:
+		return api.Fail(api.ErrConflict, err.Error())
 	case errors.Is(err, directory.ErrNoRoom):
 		return api.ErrNoRoom
 	case errors.Is(err, directory.ErrNoParticipant):

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -51,7 +50,7 @@ func TestFirstMessageReachesAllRegions(t *testing.T) {
 	})
 }
 
-// A client whose data channel is not open yet does not count as a slow reader: it stays, and gets the latest messages when the channel opens.
+// A client whose data channel is not open yet gets all messages when the channel opens.
 func TestDataBeforeChannelOpens(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		n := startMesh(t, "us-east")[0]
@@ -68,21 +67,14 @@ func TestDataBeforeChannelOpens(t *testing.T) {
 		}
 		dora.eventually("everything", func() bool { return len(dora.got["_reliable"]) == messages })
 		late.listen()
-		late.eventually("the latest", func() bool {
-			got := late.texts()
-			return len(got) > 0 && got[len(got)-1] == sent[messages-1]
-		})
-		late.note(func() {
-			got := late.texts()
-			require.GreaterOrEqual(t, len(got), 1000)
-			require.Equal(t, sent[messages-len(got):], got)
-		})
+		late.eventually("everything", func() bool { return len(late.got["_reliable"]) == messages })
+		late.note(func() { require.Equal(t, sent, late.texts()) })
 		camera.text("here") // others still receive its messages
 		dora.eventually("the camera", func() bool { return len(dora.got["_reliable"]) == messages+1 })
 	})
 }
 
-// A client that stops reading misses only its own messages. Its media and the data of others are not affected.
+// A client that stops reading for a while misses nothing. Its media and the data of others are not affected.
 func TestSlowReaderHurtsOnlyItself(t *testing.T) {
 	testneed.WithoutRace(t)
 	inVirtualTime(t, func(t *testing.T) {
@@ -125,7 +117,7 @@ func TestSlowReaderHurtsOnlyItself(t *testing.T) {
 		slow.note(func() {
 			for i, s := range slow.texts() {
 				if number(s) == "later" {
-					require.Greater(t, i, 60, "the messages that it had not read are not lost")
+					require.Equal(t, messages, i, "the messages that it had not read are not lost")
 					break
 				}
 				require.Equal(t, sent[i], number(s), "in order, without a gap")
@@ -203,29 +195,5 @@ func TestStreamsAndCallsCrossRegions(t *testing.T) {
 		for _, c := range others {
 			c.note(func() { require.Empty(t, c.got["_reliable"], c.name) })
 		}
-	})
-}
-
-// A slow reader slows down a sender in another region in the same way as a sender on its own node.
-func TestSlowReaderSlowsRemoteSender(t *testing.T) {
-	testneed.SlowWithRace(t)
-	inVirtualTime(t, func(t *testing.T) {
-		nodes := startMesh(t, "us-east", "eu-west")
-		const room = "far"
-		alice, chandra := joinForData(t, nodes[0], room, "alice"), joinForData(t, nodes[1], room, "chandra")
-		alice.eventually("chandra is here", func() bool { return alice.people["chandra"] != nil })
-		chandra.eventually("alice is here", func() bool { return chandra.people["alice"] != nil })
-		resumeReading := chandra.pauseReading()
-		handle, _ := nodes[0].directory.Open(t.Context(), room, mesh.Room{})
-		defer handle.Close()
-		behind := func() int { return handle.DataBehind("eu-west") }
-		const messages = 200 // 3 MB, of which the client's own buffer holds one
-		for range messages {
-			alice.text(strings.Repeat("x", 15000))
-		}
-		alice.eventually("is held back", func() bool { return behind() > 1<<20 })
-		resumeReading()
-		chandra.eventually("everything", func() bool { return len(chandra.got["_reliable"]) == messages })
-		alice.eventually("is not held back", func() bool { return behind() == 0 })
 	})
 }

@@ -194,7 +194,7 @@ func TestMemberSetsAttributesAndFollowsTheRoster(t *testing.T) {
 		require.NoError(t, obs.SetAttributes(map[string]string{"state": "live", "scene": "intro"}))
 		require.NoError(t, obs.SetAttributes(map[string]string{"scene": ""}))
 		require.ErrorContains(t, obs.SetAttributes(map[string]string{"state": strings.Repeat("x", mesh.MaxAttributesBytes)}), "bytes")
-		require.ErrorContains(t, watcher.SetAttributes(map[string]string{"state": "live"}), "may not")
+		require.ErrorContains(t, watcher.SetAttributes(map[string]string{"state": "live"}), "does not allow")
 		roster, _ := watcher.settled()
 		require.Equal(t, []mesh.Identity{"earlier", "obs"}, slices.Sorted(maps.Keys(roster)))
 		require.Equal(t, map[string]string{"state": "live", "meridian.region": "eu-west"}, roster["obs"].Attributes)

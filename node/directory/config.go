@@ -38,7 +38,7 @@ type Config struct {
 	MaxParticipants int
 	// QueueFrames limits the frames that wait for a peer, or for its acknowledgement. Default 32768.
 	QueueFrames int
-	// QueueBytes limits the bytes of those frames, and of an answer to a request. Default 32 MiB.
+	// QueueBytes limits the bytes of those frames, beside one snapshot of each room. Default 32 MiB.
 	QueueBytes int
 }
 

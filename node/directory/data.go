@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
 	"github.com/meridian-sfu/meridian/node/directory/wire"
@@ -19,13 +20,14 @@ import (
 
 const (
 	recordTimeout = 3 * time.Second
-	maxAwaiting   = 256 // messages
+	maxAwaiting   = 256 // messages; as many again only stand for those that had no space
 )
 
 // awaiting is a reliable message to an identity without a known record.
 type awaiting struct {
 	mesh.DataMessage
 	until time.Time
+	lost  bool // It had no space, so its destination has a gap.
 }
 
 // messages exchanges a room's data messages with other nodes.
@@ -36,8 +38,11 @@ type messages struct {
 	awaiting []awaiting // guarded by mu; messages to participants whose records are not known yet
 	recent   recent     // guarded by mu; messages to everybody
 
-	received map[mesh.NodeID]uint64        // number of the latest reliable message from each node; owned by room.run
-	backlogs map[mesh.NodeID]backlogReport // guarded by room.mu; of nodes with slow readers
+	// gaps has the destinations that a node was told a gap of since its latest message; "" is everybody. Guarded by mu.
+	gaps map[mesh.NodeID]map[mesh.Identity]bool
+
+	received map[mesh.NodeID]uint64       // number of the latest reliable message from each node; owned by room.run
+	backlogs map[backlogKey]backlogReport // guarded by room.mu; of nodes with slow readers
 }
 
 // send sends a message to the other nodes that have a destination, and returns these nodes.
@@ -56,17 +61,25 @@ func (m *messages) send(d mesh.DataMessage) []mesh.NodeID {
 	nodes, unknown := m.reach(d.Destinations)
 	if d.Reliable {
 		for _, identity := range unknown {
-			if len(m.awaiting) == maxAwaiting {
-				m.room.d.metrics.dropped.WithLabelValues(dropUnknown).Inc()
-				continue
-			}
-			late := d
-			late.Destinations = []mesh.Identity{identity}
-			m.awaiting = append(m.awaiting, awaiting{late, time.Now().Add(recordTimeout)})
+			m.await(d, identity)
 		}
 	}
 	m.sendTo(nodes, d)
 	return nodes
+}
+
+// await keeps a message for an unknown identity, or the fact that there was no space for it. The caller holds mu.
+func (m *messages) await(d mesh.DataMessage, identity mesh.Identity) {
+	d.Destinations = []mesh.Identity{identity}
+	a := awaiting{d, time.Now().Add(recordTimeout), len(m.awaiting) >= maxAwaiting}
+	if a.lost {
+		m.room.d.metrics.dropped.WithLabelValues(dropUnknown).Inc()
+		noted := func(o awaiting) bool { return o.lost && o.Destinations[0] == identity }
+		if a.Payload = nil; len(m.awaiting) >= 2*maxAwaiting || slices.ContainsFunc(m.awaiting, noted) {
+			return
+		}
+	}
+	m.awaiting = append(m.awaiting, a)
 }
 
 // sendAwaiting sends the waiting messages whose destination has appeared, and drops those that waited too long.
@@ -92,7 +105,13 @@ func (m *messages) sendAwaitingLocked() {
 			}
 			m.room.d.metrics.dropped.WithLabelValues(dropUnknown).Inc()
 		}
-		m.sendTo(nodes, a.DataMessage)
+		if !a.lost {
+			m.sendTo(nodes, a.DataMessage)
+			return true
+		}
+		for _, node := range nodes {
+			m.lost(node, a.Destinations)
+		}
 		return true
 	})
 }
@@ -112,9 +131,6 @@ func (m *messages) sendTo(nodes []mesh.NodeID, d mesh.DataMessage) {
 	if len(nodes) == 0 {
 		return
 	}
-	m.room.mu.Lock()
-	epoch := m.room.meta.Epoch
-	m.room.mu.Unlock()
 	w := wire.EncodeData(d)
 	feed, share := m.room.d.lossy, ""
 	if d.Reliable {
@@ -126,12 +142,32 @@ func (m *messages) sendTo(nodes []mesh.NodeID, d mesh.DataMessage) {
 		m.room.d.metrics.dropped.WithLabelValues(dropInvalid).Inc()
 		return
 	}
-	encoded := encode(&pb.Frame{Room: string(m.room.name), Epoch: epoch, Body: &pb.Frame_Data{Data: w}})
+	encoded := m.encode(&pb.Frame{Body: &pb.Frame_Data{Data: w}})
 	for _, node := range nodes {
-		if feed.SendKept(node, encoded, share) {
-			m.room.d.metrics.data.WithLabelValues("out").Inc()
+		switch {
+		case feed.SendKept(node, encoded, share):
+			if m.room.d.metrics.data.WithLabelValues("out").Inc(); d.Reliable {
+				delete(m.gaps, node)
+			}
+		case d.Reliable:
+			m.lost(node, d.Destinations)
 		}
 	}
+}
+
+// encode is room.encode for any goroutine.
+func (m *messages) encode(f *pb.Frame) cluster.Encoded[pb.Frame] {
+	m.room.mu.Lock()
+	f.Room, f.Epoch = string(m.room.name), m.room.meta.Epoch
+	m.room.mu.Unlock()
+	return encode(f)
+}
+
+// isNew reports whether a numbered frame is new: a feed repeats kept ones after it has dropped others.
+func (m *messages) isNew(peer mesh.NodeID, number uint64) bool {
+	before := m.received[peer]
+	m.received[peer] = max(before, number)
+	return number == 0 || number > before
 }
 
 // receive passes a message from a peer to the Handler, once.
@@ -143,11 +179,8 @@ func (m *messages) receive(peer mesh.NodeID, w *pb.Data) {
 			return
 		}
 	}
-	if n := w.GetNumber(); n != 0 {
-		if n <= m.received[peer] {
-			return // A feed repeats kept messages after it has dropped others.
-		}
-		m.received[peer] = n
+	if !m.isNew(peer, w.GetNumber()) {
+		return
 	}
 	m.room.d.metrics.data.WithLabelValues("in").Inc()
 	m.room.d.deps.Handler.Data(m.room.name, d)

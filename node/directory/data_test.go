@@ -88,3 +88,20 @@ func TestMessageReachesWhoHasJustJoined(t *testing.T) {
 		require.Len(t, b.data, 1)
 	})
 }
+
+// A participant whose record comes late gets the messages that have waited for it, and word of those that could not.
+func TestGapOfUnknownDestination(t *testing.T) {
+	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *testMesh) {
+		a, b := c.nodes["a"], c.nodes["b"]
+		h := a.join("alice")
+		c.pass(time.Second)
+		to := []mesh.Identity{"bob"}
+		for range maxAwaiting + 10 {
+			h.Data(mesh.DataMessage{Sender: "alice", Reliable: true, Destinations: to})
+		}
+		b.join("bob")
+		c.pass(time.Second)
+		require.Len(t, b.data, maxAwaiting)
+		require.Equal(t, []Gap{{Destinations: to}}, b.gaps)
+	})
+}

@@ -105,6 +105,8 @@ type Handler interface {
 	Command(room mesh.RoomName, id mesh.ParticipantID, c Command)
 	// Data: a message from a participant on another node, or from the server API (without Sender).
 	Data(room mesh.RoomName, m mesh.DataMessage)
+	// DataLost: reliable messages from another node will not come.
+	DataLost(room mesh.RoomName, gap Gap)
 	// Voices: the loudness of microphones on another node. Some changes may be missing.
 	Voices(room mesh.RoomName, from mesh.NodeID, voices []mesh.Voice)
 	// TrackData: a packet of a data track from another node.

@@ -51,11 +51,13 @@
 //
 // # Units and limits
 //
-// A frame has at most 4 MiB, a batch of records about 256 KiB, a data message 1 MiB; names, metadata and sources have the limits of package mesh. A
-// room remembers the profiles of 256 participants who left, at most 1 MiB, for six hours. Config limits rooms, participants and the frames waiting
-// for a peer. If a peer reads too slowly, its queue is dropped and replaced by snapshots. When a queue is full, it drops the oldest lossy data; a
-// room that exceeds its share loses its newest reliable data. Frames wait up to 30 seconds for a peer that is gone. A join, a change and a
-// departure cost the same in a room of any size (BenchmarkAudience).
+// A frame has at most 4 MiB, a record 1.5 MiB, a batch of records about 256 KiB, a data message 1 MiB; names, metadata
+// and sources have the limits of package mesh. A room remembers the profiles of 256 participants who left, at most
+// 16 MiB, for six hours. Config limits rooms, participants and the frames waiting for a peer. If a peer reads too
+// slowly, its queue is dropped and replaced by snapshots, which may have any size (snapshot.go). When a queue is full,
+// it drops the oldest lossy data; a room that exceeds its share loses its newest reliable data, and the peer is told
+// (gap.go). Frames wait up to 30 seconds for a peer that is gone. A join, a change and a departure cost the same in a
+// room of any size (BenchmarkAudience).
 //
 // # References
 //

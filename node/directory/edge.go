@@ -65,6 +65,12 @@ func (a *attachment) attach(now time.Time) {
 
 // report sends records of this node's participants to another node.
 func (r *room) report(to mesh.NodeID, epoch uint64, snapshot bool, records []mesh.Participant) {
+	send := r.sender(to)
+	if snapshot {
+		if send = r.beginSnapshot(to, epoch, nil); send == nil {
+			return
+		}
+	}
 	var number uint64
 	if to == r.claim.owner.Node && (snapshot || len(records) > 0) {
 		if number = r.announcer.reported(records); snapshot {
@@ -86,7 +92,7 @@ func (r *room) report(to mesh.NodeID, epoch uint64, snapshot bool, records []mes
 			r.mu.Unlock()
 		}
 		r.d.metrics.reports.WithLabelValues("out").Inc()
-		r.send(to, &pb.Frame{Epoch: epoch, Traceparent: r.openTrace.span.Parent(), Body: &pb.Frame_Report{Report: rep}})
+		send(&pb.Frame{Epoch: epoch, Traceparent: r.openTrace.span.Parent(), Body: &pb.Frame_Report{Report: rep}})
 	})
 }
 

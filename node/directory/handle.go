@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -15,18 +16,24 @@ type Handle struct {
 	closed sync.Once
 }
 
-// Put sets the record of a participant on this node. Node must be this node and Version must grow. A record that exceeds the limits of package
-// mesh is dropped and logged.
-func (h *Handle) Put(p mesh.Participant) {
+// CheckRecord returns why a request must not make a record of this node's participant what p is. It leaves space for
+// what the node adds by itself.
+func (d *Directory) CheckRecord(p mesh.Participant) error {
+	p.Node = d.self // It may still name the node that the participant comes from.
+	return cmp.Or(mesh.CheckAttributes(p.Attributes), wire.CheckOwn(p, d.self, wire.MaxRecordBytes-wire.RecordHeadroom))
+}
+
+// Put sets the record of a participant on this node. Node must be this node and Version must grow. It returns an error
+// if the other nodes would refuse the record. They then keep the former one, so the participant has to be removed.
+func (h *Handle) Put(p mesh.Participant) error {
 	r := h.room
-	if err := wire.CheckOwn(p, r.d.self); err != nil {
+	if err := wire.CheckOwn(p, r.d.self, wire.MaxRecordBytes); err != nil {
 		r.d.metrics.dropped.WithLabelValues(dropInvalid).Inc()
-		r.d.log.Warn("invalid record of a local participant dropped", "room", r.name, "participant", string(p.ID), "err", err)
-		return
+		return err
 	}
 	if p.State == mesh.StateDisconnected {
 		h.Remove(p.ID, p.DisconnectReason)
-		return
+		return nil
 	}
 	p = p.Clone() // encoded later, in another goroutine
 	r.mu.Lock()
@@ -36,6 +43,7 @@ func (h *Handle) Put(p mesh.Participant) {
 	}
 	r.mu.Unlock()
 	r.wakeUp()
+	return nil
 }
 
 // Remove removes a participant of this node. reason is the number of a LiveKit DisconnectReason.

@@ -106,3 +106,9 @@ func (n *node) begin(h *Handle) {
 		n.roster[p.ID] = p
 	}
 }
+
+func (n *node) DataLost(_ mesh.RoomName, gap Gap) {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	n.gaps = append(n.gaps, gap)
+}

@@ -63,6 +63,7 @@ type node struct {
 	gone     int // received records of participants who left
 	commands []Command
 	data     []mesh.DataMessage
+	gaps     []Gap
 	passed   []string // voices and packets of data tracks
 	ended    []int32
 	events   []Event

@@ -55,7 +55,8 @@ func (r *room) askMirrors(nodes []mesh.NodeID) {
 		}
 		r.search.mirrors[node] = true
 		r.d.spawn(func(ctx context.Context) {
-			if a, err := r.d.callPeer(ctx, node, r.name, req, answerTimeout); err == nil && len(a.participants) > 0 {
+			a, err := r.d.callPeer(ctx, node, r.name, req, r.d.cfg.EdgeGrace) // The answer may have megabytes.
+			if err == nil && len(a.participants) > 0 {
 				r.post(ctx, func() { r.adoptMirror(a.participants) })
 			}
 		})

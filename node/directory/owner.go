@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
 	"github.com/meridian-sfu/meridian/node/directory/roster"
@@ -113,9 +114,13 @@ func (r *room) command(node mesh.NodeID, id mesh.ParticipantID, c Command) {
 }
 
 // send sends a frame for this room with the current epoch.
-func (r *room) send(node mesh.NodeID, f *pb.Frame) {
+func (r *room) send(node mesh.NodeID, f *pb.Frame) { r.d.frames.SendEncoded(node, r.encode(f)) }
+
+func (r *room) sender(node mesh.NodeID) func(*pb.Frame) { return func(f *pb.Frame) { r.send(node, f) } }
+
+func (r *room) encode(f *pb.Frame) cluster.Encoded[pb.Frame] {
 	f.Room, f.Epoch = string(r.name), max(f.GetEpoch(), r.claim.owner.Epoch)
-	r.d.send(node, f)
+	return encode(f)
 }
 
 func (s *sequencer) solicit(node mesh.NodeID) {
@@ -220,18 +225,20 @@ func (s *sequencer) broadcast(toEdges []mesh.Participant, meta bool) {
 			}
 		}
 		if len(theirs) > 0 || meta {
-			s.update(node, e, theirs, false, meta)
+			s.update(e, theirs, false, meta, s.room.sender(node))
 		}
 	}
 }
 
 // snapshotTo sends the whole state to an edge.
 func (s *sequencer) snapshotTo(node mesh.NodeID, e *edge) {
-	e.sequence = 0
-	s.update(node, e, s.room.roster.Except(node), true, true)
+	if send := s.room.beginSnapshot(node, s.room.claim.owner.Epoch, e); send != nil {
+		e.sequence = 0
+		s.update(e, s.room.roster.Except(node), true, true, send)
+	}
 }
 
-func (s *sequencer) update(node mesh.NodeID, e *edge, records []mesh.Participant, snapshot, meta bool) {
+func (s *sequencer) update(e *edge, records []mesh.Participant, snapshot, meta bool, send func(*pb.Frame)) {
 	batches(records, func(batch []*pb.Participant, first, more bool) {
 		e.sequence++
 		u := &pb.Update{Sequence: e.sequence, Snapshot: snapshot && first, More: more, Participants: batch, Announced: e.heard}
@@ -248,11 +255,12 @@ func (s *sequencer) update(node mesh.NodeID, e *edge, records []mesh.Participant
 			}
 		}
 		s.room.d.metrics.updates.WithLabelValues("out").Inc()
-		s.room.send(node, &pb.Frame{Body: &pb.Frame_Update{Update: u}})
+		send(&pb.Frame{Body: &pb.Frame_Update{Update: u}})
 	})
 }
 
-// batches divides records into frames of limited size. It calls f at least once.
+// batches divides records into frames of limited size. It calls f at least once. The last batch has at most
+// batchBytes, which leaves space for what ends a snapshot.
 func batches(records []mesh.Participant, f func(batch []*pb.Participant, first, more bool)) {
 	var batch []*pb.Participant
 	size, first := 0, true
@@ -266,6 +274,10 @@ func batches(records []mesh.Participant, f func(batch []*pb.Participant, first, 
 		batch = append(batch, w)
 		size += n
 	}
+	if size > batchBytes {
+		f(batch, first, true)
+		batch, first = nil, false
+	}
 	f(batch, first, false)
 }
 
@@ -276,7 +288,7 @@ func (s *sequencer) tick(now time.Time) {
 	}
 	for node, e := range s.room.edges {
 		if e.attached && e.told != e.heard {
-			s.update(node, e, nil, false, false)
+			s.update(e, nil, false, false, s.room.sender(node))
 		}
 		switch {
 		case s.room.d.alive(node):

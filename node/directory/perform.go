@@ -17,7 +17,7 @@ import (
 //	                     ── Perform ───────▶ node B ── Performer.Perform
 //	                     ◀─ Outcome ────────
 
-// Task is something that a participant's node does: Call, Move or Forward.
+// Task is something that a participant's node does: Call, Move, Forward, or a Change that the node may refuse.
 type Task interface{ isTask() }
 
 // Call calls a method that the participant's client has registered.
@@ -36,6 +36,7 @@ type Forward struct{ To mesh.RoomName }
 func (Call) isTask()    {}
 func (Move) isTask()    {}
 func (Forward) isTask() {}
+func (Change) isTask()  {}
 
 // Outcome is the result of a Task.
 type Outcome struct {
@@ -99,6 +100,36 @@ func (d *Directory) performAt(ctx context.Context, room mesh.RoomName, p *mesh.P
 	return Outcome{}, ErrUnsupported
 }
 
+// RefusedError is the refusal of a Change by the participant's node. Nothing of the change was made.
+type RefusedError struct{ Cause string }
+
+func (e *RefusedError) Error() string { return e.Cause }
+
+// enlarges reports whether an order may make a record exceed its limits. Only the participant's node can tell, because
+// every other one may lack a change that came just before.
+func enlarges(o *pb.Order) bool {
+	return len(o.GetChange().GetAttributes()) > 0 || o.GetChange().GetMetadata() != ""
+}
+
+// changeAt has the participant's node make a change or refuse it. The owner calls it, so that the change does not
+// overtake an earlier command.
+func (r *room) changeAt(ctx context.Context, p *mesh.Participant, c Change) answer {
+	switch out, err := r.d.performAt(ctx, r.name, p, c); {
+	case errors.Is(err, ErrUnavailable):
+		return notOwner
+	case err != nil: // Its node runs release 0.4, or the participant has just moved or left.
+		var a answer
+		order := &pb.Moderate{Identity: string(p.Identity), Order: commandToWire(c)}
+		if !r.call(ctx, func() { a = r.moderate(order, false) }) {
+			return notOwner
+		}
+		return a
+	case out.Problem != 0:
+		return answer{status: pb.Status_STATUS_INVALID, outcome: out}
+	}
+	return answer{status: pb.Status_STATUS_OK}
+}
+
 func timeoutOf(t Task) time.Duration {
 	if c, ok := t.(Call); ok {
 		return c.Timeout
@@ -136,6 +167,8 @@ func taskToWire(id mesh.ParticipantID, t Task) *pb.Perform {
 		w.Task = &pb.Perform_Move{Move: &pb.Move{To: wire.EncodeRoom(t.To)}}
 	case Forward:
 		w.Task = &pb.Perform_Forward{Forward: &pb.Forward{To: string(t.To)}}
+	case Change:
+		w.Task = &pb.Perform_Change{Change: commandToWire(t).GetChange()}
 	}
 	return w
 }
@@ -149,6 +182,9 @@ func taskFromWire(w *pb.Perform) Task {
 		return Move{To: wire.DecodeRoom(t.Move.GetTo())}
 	case *pb.Perform_Forward:
 		return Forward{To: mesh.RoomName(t.Forward.GetTo())}
+	case *pb.Perform_Change:
+		c, _ := commandFromWire(&pb.Order{Kind: &pb.Order_Change{Change: t.Change}}).(Change)
+		return c
 	}
 	return nil
 }

@@ -26,7 +26,8 @@ const (
 	profileLifetime       = 6 * time.Hour   // the usual validity of the token with which a client returns
 	leaverProfileLifetime = 2 * time.Minute // for participants who left on purpose: clients also send a leave message before they reconnect
 	maxProfiles           = 256             // participants per room; the one that expires first is dropped first
-	maxProfileBytes       = 1 << 20         // bytes per room
+	maxProfileBytes       = 16 << 20        // bytes per room
+	maxReportedProfiles   = 1 << 20         // bytes of them in a report, which is one frame
 )
 
 // reasonClientInitiated is LiveKit's DisconnectReason for participants who left on purpose.
@@ -49,7 +50,7 @@ func newPastProfile(p mesh.Participant, now time.Time) pastProfile {
 func (m *pastProfile) bytes() int {
 	n := len(m.p.Name) + len(m.p.Metadata)
 	for k, v := range m.p.Attributes {
-		n += len(k) + len(v)
+		n += len(k) + len(v) + 8 // with the tags and lengths in a frame
 	}
 	return n
 }
@@ -160,11 +161,12 @@ func (r pastProfiles) keep(m pastProfile, now time.Time) {
 	}
 }
 
-// toWire returns the profiles for a report to the owner.
+// toWire returns the profiles for a report to the owner: as many as fit, and first those that are kept longest.
 func (r pastProfiles) toWire(now time.Time) (out []*pb.Participant) {
-	for _, m := range r {
-		if now.Before(m.until) {
-			out = append(out, wire.EncodeParticipant(m.p))
+	left := maxReportedProfiles
+	for _, m := range slices.SortedFunc(maps.Values(r), func(a, b pastProfile) int { return b.until.Compare(a.until) }) {
+		if n := m.bytes(); now.Before(m.until) && n <= left {
+			out, left = append(out, wire.EncodeParticipant(m.p)), left-n
 		}
 	}
 	return out

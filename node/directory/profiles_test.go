@@ -97,8 +97,10 @@ func TestProfilesAreBounded(t *testing.T) {
 	withCluster(t, abc[:1], func(c *testMesh) {
 		a := c.nodes["a"]
 		h := a.join("zoe")
+		metadata := strings.Repeat("m", 100_000)
 		for i := range 1000 {
 			p := a.called(fmt.Sprintf("guest%d", i), "Guest")
+			p.Metadata = metadata
 			h.Put(p)
 			synctest.Wait()
 			h.Remove(p.ID, 14)
@@ -112,5 +114,6 @@ func TestProfilesAreBounded(t *testing.T) {
 		require.Greater(t, size, maxProfileBytes/2)
 		require.LessOrEqual(t, len(h.room.pastProfiles), maxProfiles)
 		require.Contains(t, h.room.pastProfiles, mesh.Identity("guest999"))
+		require.Len(t, h.room.pastProfiles.toWire(time.Now()), maxReportedProfiles/len(metadata))
 	})
 }

@@ -40,8 +40,11 @@ func (r *room) receive(peer mesh.NodeID, f *pb.Frame) {
 	case *pb.Frame_Data:
 		r.messages.receive(peer, b.Data)
 		return
+	case *pb.Frame_Gap:
+		r.messages.receiveGap(peer, b.Gap)
+		return
 	case *pb.Frame_Behind:
-		r.messages.receiveBacklog(peer, b.Behind.GetBytes())
+		r.messages.receiveBacklog(peer, b.Behind)
 		return
 	case *pb.Frame_Voices:
 		r.d.deps.Handler.Voices(r.name, peer, voicesFromWire(b.Voices))
@@ -50,6 +53,9 @@ func (r *room) receive(peer mesh.NodeID, f *pb.Frame) {
 		r.d.metrics.data.WithLabelValues("in").Inc()
 		r.d.deps.Handler.TrackData(r.name, peer, mesh.DataTrackID(b.TrackData.GetTrack()), b.TrackData.GetPayload())
 		return
+	}
+	if f.GetReport().GetMore() {
+		r.awaitRest(peer)
 	}
 	if f.GetEnded() != nil && r.claim.released.Epoch != 0 && peer == r.claim.released.Node && f.GetEpoch() == r.claim.released.Epoch {
 		// The ownership table reported the end before the owner's last frame arrived. This node may have claimed the room again.

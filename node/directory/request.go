@@ -25,7 +25,8 @@ type answer struct {
 	participants []mesh.Participant
 	rooms        []RoomFigures
 	outcome      Outcome
-	commanded    mesh.NodeID // got a command for the request; not sent to peers
+	commanded    mesh.NodeID       // got a command for the request; not sent to peers
+	toChange     *mesh.Participant // has yet to get the request's Change, by changeAt; not sent to peers
 }
 
 // notOwner is the answer after which a request is repeated.
@@ -50,6 +51,8 @@ func (d *Directory) call(ctx context.Context, name mesh.RoomName, req *pb.Reques
 			return a, nil
 		case a.status == pb.Status_STATUS_NO_PARTICIPANT:
 			return answer{}, ErrNoParticipant
+		case a.status == pb.Status_STATUS_INVALID && a.outcome.Problem != 0:
+			return answer{}, &RefusedError{a.outcome.Text}
 		case a.status == pb.Status_STATUS_INVALID:
 			return answer{}, ErrInvalid
 		case a.status == pb.Status_STATUS_FULL && changesSettings(req):
@@ -95,7 +98,8 @@ func (d *Directory) callOnce(ctx context.Context, name mesh.RoomName, req *pb.Re
 
 // timeoutFor returns the time after which a request to an owner is repeated. The list of a large room takes a while, and so does a commit.
 func (d *Directory) timeoutFor(req *pb.Request) time.Duration {
-	if req.GetList() != nil || changesSettings(req) || req.GetModerate().GetOrder().GetEvict() != nil {
+	order := req.GetModerate().GetOrder()
+	if req.GetList() != nil || changesSettings(req) || order.GetEvict() != nil || enlarges(order) {
 		return d.cfg.CallTimeout
 	}
 	return answerTimeout
@@ -193,6 +197,9 @@ func (r *room) request(ctx context.Context, req *pb.Request) answer {
 	}
 	switch {
 	case a.status != pb.Status_STATUS_OK:
+	case a.toChange != nil:
+		c, _ := commandFromWire(req.GetModerate().GetOrder()).(Change)
+		return r.changeAt(ctx, a.toChange, c)
 	case req.GetModerate().GetOrder().GetEvict() != nil && a.commanded != r.d.self: // The command must not be lost with this node.
 		if r.d.frames.Sync(ctx, []mesh.NodeID{a.commanded}, 1) == 0 {
 			return notOwner
@@ -224,7 +231,7 @@ func (r *room) perform(req *pb.Request) answer {
 	a := answer{status: pb.Status_STATUS_OK}
 	switch ask := req.GetAsk().(type) {
 	case *pb.Request_Moderate:
-		a = r.moderate(ask.Moderate)
+		a = r.moderate(ask.Moderate, true)
 	case *pb.Request_SetMetadata:
 		meta := r.meta
 		meta.Metadata = ask.SetMetadata.GetMetadata()
@@ -259,7 +266,8 @@ func (r *room) perform(req *pb.Request) answer {
 	return a
 }
 
-func (r *room) moderate(m *pb.Moderate) answer {
+// moderate sends a command. With checked, it leaves a Change that may be refused to the caller.
+func (r *room) moderate(m *pb.Moderate, checked bool) answer {
 	c := commandFromWire(m.GetOrder())
 	if c == nil {
 		return answer{status: pb.Status_STATUS_INVALID}
@@ -267,6 +275,9 @@ func (r *room) moderate(m *pb.Moderate) answer {
 	p, ok := r.roster.First(mesh.Identity(m.GetIdentity()))
 	if !ok {
 		return answer{status: pb.Status_STATUS_NO_PARTICIPANT}
+	}
+	if checked && enlarges(m.GetOrder()) {
+		return answer{status: pb.Status_STATUS_OK, toChange: &p}
 	}
 	r.command(p.Node, p.ID, c)
 	return answer{status: pb.Status_STATUS_OK, commanded: p.Node}

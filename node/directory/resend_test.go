@@ -88,6 +88,7 @@ func TestRoomsDoNotCrowdOutEachOther(t *testing.T) {
 		}
 		require.Equal(t, all, got["ann"])
 		require.Equal(t, all[:len(got["alice"])], got["alice"])
+		require.Equal(t, []Gap{{}}, b.gaps, "one notice, for everybody in that room")
 		require.EqualValues(t, messages-len(got["alice"]), testutil.ToFloat64(a.metrics.dropped.WithLabelValues(dropRoomFull)))
 	})
 }

@@ -52,6 +52,7 @@ type room struct {
 
 	announcer     announcer
 	edges         map[mesh.NodeID]*edge
+	snapshots     map[mesh.NodeID]*sentSnapshot
 	ownerRevision revision  // of the latest record from an owner
 	screened      mesh.Pin  // edges has no node outside this pin
 	finished      bool      // run returns
@@ -131,7 +132,7 @@ func newRoom(d *Directory, name mesh.RoomName, meta mesh.Room) *room {
 		edges:        make(map[mesh.NodeID]*edge),
 	}
 	r.messages = messages{
-		room: r, received: make(map[mesh.NodeID]uint64), backlogs: make(map[mesh.NodeID]backlogReport),
+		room: r, received: make(map[mesh.NodeID]uint64), backlogs: make(map[backlogKey]backlogReport),
 		number: uint64(time.Since(d.began)) + 1, // higher than the numbers of an earlier room of this name in the same process
 	}
 	r.claim.room, r.sequencer.room, r.attachment.room = r, r, r

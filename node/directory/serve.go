@@ -12,11 +12,14 @@ import (
 const (
 	maxRequests = 4096 // So many requests of one peer are served at once.
 	lossyFrames = 256  // So many frames that may be lost wait for one peer.
+
+	// An answer lists records that its node has in memory anyway: all of a room, or those of many rooms.
+	maxAnswerBytes = 1 << 30
 )
 
 // register adds the directory's feeds and its method to the cluster.
 func (d *Directory) register() {
-	limits := cluster.Limits{RequestBytes: wire.MaxFrameBytes, AnswerBytes: d.cfg.QueueBytes, Parallel: maxRequests}
+	limits := cluster.Limits{RequestBytes: wire.MaxFrameBytes, AnswerBytes: maxAnswerBytes, Parallel: maxRequests}
 	service := d.cluster.Service(Service, limits)
 	d.frames = cluster.NewFeed(service, "frames", cluster.FeedConfig[pb.Frame]{
 		Messages: d.cfg.QueueFrames, Bytes: d.cfg.QueueBytes, Patient: true,

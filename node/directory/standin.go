@@ -20,7 +20,7 @@ func moderates(req *pb.Request) bool {
 // callEdges sends a request to all nodes that may have lost the room's owner, and returns the answer of one that has executed it.
 func (d *Directory) callEdges(ctx context.Context, name mesh.RoomName, req *pb.Request) answer {
 	own := d.find(name).request(ctx, req)
-	if own.status == pb.Status_STATUS_OK {
+	if executed(own) {
 		return own
 	}
 	nodes := slices.DeleteFunc(d.candidates(ctx, name), func(id mesh.NodeID) bool { return !d.alive(id) })
@@ -30,11 +30,14 @@ func (d *Directory) callEdges(ctx context.Context, name mesh.RoomName, req *pb.R
 		wg.Go(func() { answers[i], _ = d.callPeer(ctx, node, name, req, answerTimeout) }) // After an error the answer has no status.
 	}
 	wg.Wait()
-	if i := slices.IndexFunc(answers, func(a answer) bool { return a.status == pb.Status_STATUS_OK }); i >= 0 {
+	if i := slices.IndexFunc(answers, executed); i >= 0 {
 		return answers[i]
 	}
 	return notOwner
 }
+
+// executed reports whether an edge has executed a request, or has refused it for its participant.
+func executed(a answer) bool { return a.status == pb.Status_STATUS_OK || a.outcome.Problem != 0 }
 
 // standIn executes an edge's part of a request. The end of the room is not acknowledged, because only an owner can make it last.
 func (r *room) standIn(req *pb.Request) answer {
@@ -43,7 +46,7 @@ func (r *room) standIn(req *pb.Request) answer {
 		return answer{status: pb.Status_STATUS_OK, room: r.meta, participants: r.roster.Except("")}
 	case *pb.Request_Moderate:
 		if p, ok := r.roster.First(mesh.Identity(ask.Moderate.GetIdentity())); ok && p.Node == r.d.self {
-			return r.moderate(ask.Moderate)
+			return r.moderate(ask.Moderate, true)
 		}
 	case *pb.Request_EndRoom:
 		r.send(r.claim.owner.Node, &pb.Frame{Body: &pb.Frame_Detach{Detach: &pb.Detach{}}})

@@ -80,6 +80,10 @@ func (s *Session) addTrack(a signal.AddTrack) {
 		refuse(signal.RequestUnsupportedType, "no codec for this kind of track is enabled (rooms.enabled_codecs, and the project's codecs)")
 		return
 	}
+	if err := s.checkRecord(func(p *mesh.Participant) { p.Sources = append(p.Sources, source) }); err != nil {
+		refuse(signal.RequestLimitExceeded, err.Error())
+		return
+	}
 	s.announced.pending[a.ClientID] = source
 	s.endpoint.Expect(source)
 	if s.conn != nil {

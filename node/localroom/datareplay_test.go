@@ -33,7 +33,40 @@ func TestHeldMessages(t *testing.T) {
 	for _, m := range []mesh.DataMessage{numbered(t, "a", 7), numbered(t, "b", 1), numbered(t, "a", 4), numbered(t, "a", 6), numbered(t, "a", 5), numbered(t, "a", 6)} {
 		held.add(m)
 	}
-	require.Equal(t, []string{"a5", "a6", "a7", "b1"}, sequences(held.missing()))
+	require.Equal(t, []string{"a5", "a6", "a7", "b1"}, sequences(held.release()))
+
+	for _, x := range []struct {
+		m           mesh.DataMessage
+		lacks, late bool
+	}{
+		{m: numbered(t, "a", 3)},
+		{m: numbered(t, "a", 6)},
+		{m: numbered(t, "a", 9), lacks: true},
+		{m: numbered(t, "a", 8), lacks: true, late: true},
+	} {
+		lacks, late := held.pass(x.m)
+		require.Equal(t, []bool{x.lacks, x.late}, []bool{lacks, late}, sequences([]mesh.DataMessage{x.m}))
+	}
+}
+
+// A client that resumes on another node must not miss what is too much to repeat, or was sent too long ago.
+func TestForgottenMessages(t *testing.T) {
+	var past pastData
+	now := time.Now()
+	alice := mesh.Participant{ID: "alice", Identity: "alice", JoinedAt: now.Add(-time.Hour)}
+	lacks := func(had map[mesh.ParticipantID]uint32) bool {
+		return (&heldMessages{had: had}).lacks(past.forgottenFor(alice, now))
+	}
+	past.add(numbered(t, "bob", 2), now.Add(-time.Minute))
+	past.add(numbered(t, "bob", 3, "carol"), now.Add(-time.Minute))
+	require.True(t, lacks(map[mesh.ParticipantID]uint32{"bob": 1}))
+	require.False(t, lacks(map[mesh.ParticipantID]uint32{"bob": 2}))
+	require.False(t, lacks(nil), "the SDK has forgotten bob too")
+
+	past.add(numbered(t, "bob", 4, "alice"), now)
+	past.add(mesh.DataMessage{Sender: "dora", Payload: make([]byte, maxRecentBytes)}, now)
+	require.True(t, lacks(nil))
+	require.False(t, lacks(map[mesh.ParticipantID]uint32{"bob": 4}))
 }
 
 func TestRecentMessages(t *testing.T) {

@@ -67,6 +67,9 @@ func (d *dataSubscription) passes(frame uint16, now time.Time) bool {
 	return true
 }
 
+// maxDataSubscriptions is as many data tracks as a record can name. Further ones wait until others end.
+const maxDataSubscriptions = 4096
+
 // dataTracks are the data tracks that a client receives.
 type dataTracks struct {
 	subscriptions map[mesh.DataTrackID]*dataSubscription
@@ -89,6 +92,7 @@ func (d *dataTracks) reconcile(tracks map[mesh.DataTrackID]publishedData, wanted
 		case !wanted(t, preference, explicit):
 			changed = changed || sub != nil
 			delete(d.subscriptions, id)
+		case sub == nil && len(d.subscriptions) >= maxDataSubscriptions:
 		case sub == nil:
 			changed = true
 			d.subscriptions[id] = &dataSubscription{handle: d.freeHandle(), minInterval: preference.minInterval}
@@ -128,6 +132,12 @@ func (s *Session) PublishData(p signal.PublishData) {
 		}
 		track := mesh.DataTrack{
 			ID: mesh.DataTrackID(mesh.NewID("DTR_")), Handle: uint16(p.Handle), Name: p.Name, Encryption: p.Encryption, Format: p.Format, // #nosec G115 -- checked
+		}
+		if err := s.checkRecord(func(p *mesh.Participant) { p.DataTracks = append(p.DataTracks, track) }); err != nil {
+			if s.conn != nil {
+				s.conn.SendDataRefused(p, signal.RequestLimitExceeded, err.Error())
+			}
+			return
 		}
 		s.record.DataTracks = append(slices.Clone(s.record.DataTracks), track)
 		if s.conn != nil {

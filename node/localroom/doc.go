@@ -30,8 +30,6 @@
 //   - commandQueue.run, one per Room: executes the commands that signalling, endpoints and the directory post, in order. It ends after the
 //     last participant has left this node.
 //   - rateConnections, one per room every five seconds: collects the statistics of the room's endpoints, then ends.
-//   - awaitReaders, one per room and sending node, while clients on this node read the reliable data of that node too slowly; at most two
-//     seconds.
 //   - restoreProfile, one per client that joins if its earlier profile is not known on this node: requests it from the room's owner, at most
 //     five seconds.
 //   - traceFirstMedia, one per client whose join is traced: waits for its first packets, at most 30 seconds.

@@ -19,11 +19,10 @@
 //
 //   - One stream between two nodes carries all rooms. Reliable data may fill half of its queue, and a single room no more than the
 //     others leave free (8 MB if it is the only one), so there is always space for the first message of another room.
-//   - While a reader has more than 1 MB of unread messages, the node accepts no further reliable message from the sender. It waits until
-//     half of that is left, but at most two seconds, and then not again until the reader has caught up. Nodes inform each other of
-//     readers that are behind.
-//   - A reader that is 4 MB behind misses new messages until it has read half of that: one long gap breaks fewer data streams than many
-//     short ones.
+//   - A sender is paced by its fastest recipient, and by a slower one only when that is 16 MiB behind (reader.go).
+//     With a short backlog a slow reader would delay all others. With a long one alone, a sender would be done with a
+//     file long before its only reader, and its next call to that reader would time out.
+//   - A client that would miss a reliable message is disconnected, because the protocol cannot tell it of a gap.
 //   - A message to an unknown identity waits three seconds for its record, because data takes the direct way between nodes, and records
 //     the way over the owner.
 //

@@ -2,6 +2,7 @@ package localroom
 
 import (
 	"context"
+	"net/http"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -22,6 +23,10 @@ func (g *Registry) Enter(ctx context.Context, req signal.JoinRequest, who partic
 		return nil, refusal(err)
 	}
 	s := newSeat(r, req, who)
+	if err := g.deps.Directory.CheckRecord(s.record); err != nil {
+		s.release()
+		return nil, &signal.RefusedError{Status: http.StatusBadRequest, Text: err.Error()}
+	}
 	m := &member{seat: s}
 	switch who := who.(type) {
 	case deferredEntry:

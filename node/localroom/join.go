@@ -258,7 +258,7 @@ func (s *Session) setEndpoint(endpoint *sfm.Endpoint) {
 		endpoint.Close()
 		return
 	}
-	s.endpoint, s.messages.reader = endpoint, &reader{backlog: endpoint.DataBehind}
+	s.endpoint, s.messages.reader = endpoint, &reader{backlog: endpoint.DataBehind, patience: readerPatience}
 	s.meter(endpoint)
 	s.applyCeilings()
 	s.joinTrace.reach(joinNegotiating)

@@ -91,25 +91,17 @@ func (m *member) SendData(reliable bool, packet []byte) error {
 	if !m.seat.paceData(len(packet), reliable) {
 		return errDataRate
 	}
-	var behind []*reader
+	var to recipients
 	err := m.call(func(s *seat) (err error) {
-		behind, err = s.sendData(reliable, packet)
+		to, err = s.sendData(reliable, packet)
 		return err
 	})
-	awaitReaders(behind, nil)
+	to.await(nil)
 	return err
 }
 
 func (m *member) SetAttributes(attributes map[string]string) error {
-	if mesh.AttributesBytes(attributes) > mesh.MaxAttributesBytes {
-		return fmt.Errorf("localroom: attributes may have %d bytes", mesh.MaxAttributesBytes)
-	}
-	return m.call(func(s *seat) error {
-		if !s.updateOwnProfile(directory.Change{Attributes: attributes}) {
-			return errors.New("localroom: the participant may not update its own attributes")
-		}
-		return nil
-	})
+	return m.call(func(s *seat) error { return s.updateOwnProfile(directory.Change{Attributes: attributes}) })
 }
 
 func (m *member) Meter(in, out uint64) {

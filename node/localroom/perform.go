@@ -31,11 +31,28 @@ func (g *Registry) Perform(ctx context.Context, room mesh.RoomName, id mesh.Part
 		return r.sendToRoom(id, t.To)
 	case directory.Forward:
 		return r.forward(ctx, id, t.To)
+	case directory.Change:
+		return s.changeIfValid(t)
 	}
 	return directory.Outcome{}, false
 }
 
-// refusedTask returns the outcome of a Move or Forward that is not possible.
+// changeIfValid makes all of a change of the server API, or none of it.
+func (s *seat) changeIfValid(c directory.Change) (out directory.Outcome, here bool) {
+	s.room.call(func() {
+		if here = !s.ended; !here {
+			return
+		}
+		if err := s.checkRecord(func(p *mesh.Participant) { setProfile(p, c) }); err != nil {
+			out = refusedTask(err.Error())
+			return
+		}
+		s.change(c)
+	})
+	return out, here
+}
+
+// refusedTask returns the outcome of a task that is not possible.
 func refusedTask(why string) directory.Outcome { return directory.Outcome{Problem: 1, Text: why} }
 
 const (

@@ -2,6 +2,7 @@ package localroom
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -41,8 +42,10 @@ func (s *Session) UpdateMetadata(u signal.UpdateMetadata) {
 		}
 		if _, err := mesh.CeilingsOfAttributes(u.Attributes); err != nil {
 			answer.Reason, answer.Message = signal.RequestNotAllowed, err.Error()
-		} else if !s.updateOwnProfile(c) {
-			answer.Reason, answer.Message = signal.RequestNotAllowed, "the token does not allow the participant to update its own metadata"
+		} else if err = s.updateOwnProfile(c); errors.Is(err, errOwnProfile) {
+			answer.Reason, answer.Message = signal.RequestNotAllowed, err.Error()
+		} else if err != nil {
+			answer.Reason, answer.Message = signal.RequestLimitExceeded, err.Error()
 		}
 		if s.conn != nil && (answer.Reason != signal.RequestOK || s.req.Client.Protocol > 14) {
 			s.conn.SendRequestResponse(answer)
@@ -50,15 +53,19 @@ func (s *Session) UpdateMetadata(u signal.UpdateMetadata) {
 	})
 }
 
-// updateOwnProfile publishes a change that the participant asks for, and reports whether it is permitted.
-func (s *seat) updateOwnProfile(c directory.Change) bool {
+var errOwnProfile = errors.New("the token does not allow the participant to update its own metadata")
+
+// updateOwnProfile publishes a change that the participant asks for. It returns errOwnProfile, or the limit in its way.
+func (s *seat) updateOwnProfile(c directory.Change) error {
 	if !s.record.Permission.CanUpdateMetadata && !s.needsNoGrant(c) {
-		return false
+		return errOwnProfile
 	}
 	c.Attributes = withAuthor(c.Attributes, false)
-	s.changeProfile(c)
-	s.publish()
-	return true
+	err := s.changeProfile(c)
+	if err == nil {
+		s.publish()
+	}
+	return err
 }
 
 // mediaAttributes are about a participant's own media. They need no grant, up to maxMediaAttribute bytes each.
@@ -76,35 +83,40 @@ func (s *seat) needsNoGrant(c directory.Change) bool {
 	return len(c.Attributes) > 0 && (c.Name == nil || *c.Name == s.record.Name) && (c.Metadata == nil || *c.Metadata == s.record.Metadata)
 }
 
-// changeProfile applies the parts of the profile that c sets. An attribute with an empty value is deleted.
-func (s *seat) changeProfile(c directory.Change) {
+// changeProfile applies the parts of the profile that c sets, or none if the record would exceed a limit.
+func (s *seat) changeProfile(c directory.Change) error {
 	if c.Name == nil && c.Metadata == nil && len(c.Attributes) == 0 {
-		return
+		return nil
+	}
+	if err := s.checkRecord(func(p *mesh.Participant) { setProfile(p, c) }); err != nil {
+		return err
 	}
 	if s.profile.requesting {
 		s.profile.changes = append(s.profile.changes, c)
 	}
-	if c.Name != nil {
-		s.record.Name = *c.Name
-	}
-	if c.Metadata != nil {
-		s.record.Metadata = *c.Metadata
-	}
-	merged := maps.Clone(s.record.Attributes)
-	if merged == nil {
-		merged = map[string]string{}
-	}
-	for k, v := range withAuthor(c.Attributes, true) {
-		if v == "" {
-			delete(merged, k)
-		} else {
-			merged[k] = v
-		}
-	}
-	s.record.Attributes = merged
+	setProfile(&s.record, c)
 	s.markGuest()
 	s.noteAnswer(c.Attributes[mesh.ConsentAttribute])
 	s.record.Profile = s.req.Claims.Profile()
+	return nil
+}
+
+// setProfile applies the parts of the profile that c sets. An attribute with an empty value is deleted.
+func setProfile(p *mesh.Participant, c directory.Change) {
+	if c.Name != nil {
+		p.Name = *c.Name
+	}
+	if c.Metadata != nil {
+		p.Metadata = *c.Metadata
+	}
+	merged := map[string]string{}
+	maps.Copy(merged, p.Attributes)
+	for k, v := range withAuthor(c.Attributes, true) {
+		if merged[k] = v; v == "" {
+			delete(merged, k)
+		}
+	}
+	p.Attributes = merged
 }
 
 // restoreProfile restores the profile that a returning participant had. If this node does not know it, it requests it from the room's owner
@@ -124,17 +136,16 @@ func (s *Session) restoreProfile() {
 			if s.ended || !ok {
 				return
 			}
-			s.applyProfile(p)
-			for _, c := range since {
-				s.changeProfile(c)
-			}
+			s.applyProfile(p, since...)
 			s.publish()
 		})
 	})
 }
 
-// applyProfile applies an earlier profile, and then the values that the client itself set in its join request.
-func (s *Session) applyProfile(p mesh.Participant) {
+// applyProfile applies an earlier profile, and then the values that the client itself set in its join request, and
+// later changes. If all that is too much for a record, the present profile stays.
+func (s *Session) applyProfile(p mesh.Participant, later ...directory.Change) {
+	present := s.record
 	s.record.Name, s.record.Metadata, s.record.Attributes = p.Name, p.Metadata, maps.Clone(p.Attributes)
 	s.record.Profile = p.Profile
 	dropAgreement(s.record.Attributes, s.req.Attributes)
@@ -148,7 +159,13 @@ func (s *Session) applyProfile(p mesh.Participant) {
 	if s.req.Metadata != s.req.Claims.Metadata {
 		c.Metadata = &s.req.Metadata
 	}
-	s.changeProfile(c)
+	for _, c := range append([]directory.Change{c}, later...) {
+		if err := s.changeProfile(c); err != nil {
+			s.log.Warn("earlier profile not restored", "err", err)
+			s.record = present
+			return
+		}
+	}
 }
 
 // markGuest sets mesh.GuestAttribute as the token says, whatever the client or the server API have set.
@@ -196,6 +213,24 @@ func (s *Session) needsToken(now time.Time) bool {
 	return age > tokenRefresh || s.room.rooms.deps.Keys()[s.token.key] == ""
 }
 
+// mint signs the client's next token. If the claims that a node adds make it too long, it leaves out the profile.
+func (s *Session) mint(key, secret string, claims token.Claims, end, now time.Time) (string, error) {
+	if jwt, err := token.MintUntil(key, secret, claims, end, now); err == nil {
+		return jwt, nil
+	}
+	s.room.post(s.keepProfile)
+	claims.Name, claims.Metadata, claims.Attributes = "", "", nil
+	return token.MintUntil(key, secret, claims, end, now)
+}
+
+// keepProfile has the room remember the profile after the participant has left, although it has not changed.
+func (s *seat) keepProfile() {
+	if s.record.Profile == 0 {
+		s.record.Profile = s.req.Claims.Profile()
+		s.publish()
+	}
+}
+
 // refreshToken sends the client a token for its next connection.
 func (s *Session) refreshToken() {
 	s.token.issued = time.Now()
@@ -210,7 +245,7 @@ func (s *Session) refreshToken() {
 		return // Its project has no key now. The participant stays, but cannot connect again.
 	}
 	end := claims.Renew(s.token.issued)
-	jwt, err := token.MintUntil(key, secret, claims, end, s.token.issued)
+	jwt, err := s.mint(key, secret, claims, end, s.token.issued)
 	if err != nil {
 		s.log.Error("token not refreshed", "err", err)
 		return

@@ -35,9 +35,9 @@ type Room struct {
 	sessions   map[mesh.ParticipantID]*Session // those of them that are WebRTC clients
 	inProcess  map[mesh.ParticipantID]*seat    // those that act through a participant.Member
 	remotes    map[mesh.SourceID]*remoteMedia
-	links      map[mesh.NodeID]func()  // by node with participants in the room: releases the link to it
-	readers    map[mesh.NodeID]*reader // backlog of reliable data towards each of these nodes
-	throttled  map[mesh.NodeID]bool    // nodes that slow down their senders of reliable data at our request
+	links      map[mesh.NodeID]func()           // by node with participants in the room: releases the link to it
+	readers    map[mesh.NodeID]*reader          // backlog of reliable data towards each of these nodes
+	throttled  map[mesh.ParticipantID]*throttle // senders of reliable data on other nodes that wait at our request
 	sifTrailer []byte
 
 	qualities map[mesh.ParticipantID]mesh.Quality // as last sent to all clients
@@ -90,7 +90,7 @@ func newRoom(ctx context.Context, g *Registry, name mesh.RoomName, meta mesh.Roo
 		remotes:        map[mesh.SourceID]*remoteMedia{},
 		links:          map[mesh.NodeID]func(){},
 		readers:        map[mesh.NodeID]*reader{},
-		throttled:      map[mesh.NodeID]bool{},
+		throttled:      map[mesh.ParticipantID]*throttle{},
 		sifTrailer:     randomBytes(16),
 		qualities:      map[mesh.ParticipantID]mesh.Quality{},
 		unrated:        map[mesh.ParticipantID]bool{},
@@ -189,7 +189,7 @@ func (r *Room) keepLinks() {
 	for id := range want {
 		if r.links[id] == nil {
 			r.links[id] = r.rooms.deps.KeepLink(id)
-			r.readers[id] = &reader{backlog: func() int { return r.handle.DataBehind(id) }}
+			r.readers[id] = &reader{backlog: func() int { return r.handle.DataBehind(id) }, patience: linkPatience}
 		}
 	}
 }
@@ -331,6 +331,7 @@ func (r *Room) tick(now time.Time) {
 	}
 	for _, s := range r.sessions {
 		s.tick(now)
+		s.tickData(now)
 	}
 	for _, s := range r.inProcess {
 		if reason, out := s.expelled(); out {

@@ -80,7 +80,7 @@ func (s *seat) enter(welcome func(mesh.Participant)) {
 	s.count()
 	effects := join(record, room.Options{AutoSubscribe: s.req.AutoSubscribe})
 	if !s.arriving() { // before the welcome, so that the server API finds a client as soon as that has joined
-		r.handle.Put(record)
+		s.put(record)
 	}
 	if welcome != nil {
 		welcome(record)
@@ -116,7 +116,7 @@ func (s *seat) publish() {
 	record := s.record.Clone()
 	r.applyMute(&record)
 	r.apply(r.state.Upsert(record))
-	r.handle.Put(record)
+	s.put(record)
 	for _, f := range s.shownIn {
 		f.show(record)
 	}
@@ -229,7 +229,9 @@ func (s *seat) command(c directory.Command) {
 
 // change applies a change of the server API, for this visit and for the next. Sources that the participant may no longer publish end.
 func (s *seat) change(c directory.Change) {
-	s.changeProfile(c)
+	if err := s.changeProfile(c); err != nil { // An owner of release 0.4 has not asked. A permission still changes.
+		s.log.Warn("profile not changed", "err", err)
+	}
 	var ended []mesh.SourceID
 	if c.Permission != nil {
 		p := s.record.Permission.Updated(*c.Permission)

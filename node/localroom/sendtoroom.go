@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/signal"
 )
@@ -31,7 +30,7 @@ func (r *Room) sendToRoom(id mesh.ParticipantID, to mesh.Room) (out directory.Ou
 		claims.SetPin(to.Regions)
 		delete(claims.Attributes, mesh.ConsentAttribute) // it was given for this room
 		key, secret := r.rooms.deps.Keys().SignerFor(claims.Project, claims.APIKey)
-		jwt, err := token.MintUntil(key, secret, claims, end, now)
+		jwt, err := s.mint(key, secret, claims, end, now)
 		if err != nil {
 			s.log.Error("no token for the other room", "err", err)
 			out = refusedTask("the token for the other room cannot be signed")

@@ -190,6 +190,11 @@ func (s *Session) SubscriptionPermission(p signal.SubscriptionPermission) {
 		if acl == nil && s.record.Subscribers == nil {
 			return // the default, which every client sends once after it connected
 		}
+		s.trimACL(acl)
+		if err := s.checkRecord(func(p *mesh.Participant) { p.Subscribers = acl }); err != nil {
+			s.disconnect(err.Error(), signal.ActionDisconnect) // Its former list may allow more than it wants.
+			return
+		}
 		s.record.Subscribers = acl
 		s.publish()
 	})

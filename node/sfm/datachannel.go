@@ -2,6 +2,7 @@ package sfm
 
 import (
 	"sync"
+	"time"
 
 	"github.com/pion/webrtc/v4"
 )
@@ -17,11 +18,15 @@ const (
 
 // Bounds of the data channels, for each channel.
 const (
-	maxMessageBytes   = 65535   // announced to clients as the maximum message size
-	maxWaitingBytes   = 1 << 20 // reliable messages that wait for the channel to open
-	maxWaiting        = 1024    // the same, in messages
-	maxReliableBuffer = 4 << 20 // backlog at which a client begins to lose reliable messages, until it has read half
-	maxLossyBuffer    = 128 << 10
+	maxMessageBytes = 65535 // announced to clients as the maximum message size
+	maxLossyBuffer  = 128 << 10
+
+	// Pion copies what it sends. So reliable messages beyond maxReliableBuffer wait in outChannel, where all
+	// recipients of a message share its memory.
+	maxReliableBuffer = 2 << 20
+	maxBacklog        = 32 << 20    // in Pion and waiting
+	waitingOverhead   = 32          // bytes that a waiting message takes beside its own
+	maxStall          = time.Minute // for which messages wait for a client that takes none
 )
 
 // dataWriter is the part of Pion's data channel that is used here.
@@ -30,7 +35,8 @@ type dataWriter interface {
 	BufferedAmount() uint64
 }
 
-// outChannel sends messages to the client over one data channel. It is safe for concurrent use.
+// outChannel sends messages to the client over one data channel. A reliable one skips none: when it cannot
+// keep a message, it fails for good. It is safe for concurrent use.
 type outChannel struct {
 	metrics  *metrics
 	reliable bool
@@ -38,10 +44,10 @@ type outChannel struct {
 	mu       sync.Mutex // held while writing, to keep messages in order; Pion only buffers, so writes do not block
 	willOpen bool       // guarded by mu; the channel is open or will be
 	dc       dataWriter // guarded by mu; nil until open
-	waiting  [][]byte   // guarded by mu; messages for when the channel opens
-	bytes    int        // guarded by mu; of waiting
-	dropping bool       // guarded by mu; reliable messages are dropped until the client has caught up
-	closed   bool       // guarded by mu
+	waiting  [][]byte   // guarded by mu; reliable messages for which dc has no space yet
+	bytes    int        // guarded by mu; of waiting, with waitingOverhead
+	movedAt  time.Time  // guarded by mu; when the oldest of waiting became the next to be written
+	err      error      // guarded by mu; ErrClosed or ErrSlowReader once the channel takes no more messages
 }
 
 func newOutChannel(m *metrics, reliable bool) *outChannel {
@@ -55,50 +61,80 @@ func (c *outChannel) send(payload []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.closed:
-		return ErrClosed
+	case c.err != nil:
+		return c.err
 	case !c.reliable && (c.dc == nil || c.dc.BufferedAmount() > maxLossyBuffer):
 		c.metrics.drops[dropDataLossy].Inc()
 		return nil
-	case c.dc == nil:
-		c.holdUntilOpen(payload)
+	case !c.reliable:
+		return c.write(payload)
+	case c.dc == nil && !c.willOpen:
 		return nil
-	case c.reliable && c.mustDrop(c.dc.BufferedAmount()):
-		c.metrics.drops[dropDataFull].Inc()
-		return ErrSlowReader
+	case c.backlogLocked()+len(payload) > maxBacklog:
+		c.dropWaiting(dropDataFull, ErrSlowReader)
+		return c.err
 	}
-	return c.write(payload)
+	if len(c.waiting) == 0 {
+		c.movedAt = time.Now()
+	}
+	c.waiting, c.bytes = append(c.waiting, payload), c.bytes+len(payload)+waitingOverhead
+	return c.flushLocked()
 }
 
-// mustDrop reports whether the client's backlog is too large for another reliable message. One long gap damages fewer
-// messages of an application than many short ones, hence the hysteresis. The caller holds mu.
-func (c *outChannel) mustDrop(behind uint64) bool {
-	c.dropping = behind > maxReliableBuffer || c.dropping && behind > maxReliableBuffer/2
-	return c.dropping
+// flush passes waiting messages to the data channel while that has space.
+func (c *outChannel) flush() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_ = c.flushLocked() // the next send reports it
+}
+
+func (c *outChannel) flushLocked() error {
+	for len(c.waiting) > 0 && c.dc != nil && c.dc.BufferedAmount() < maxReliableBuffer {
+		if err := c.write(c.waiting[0]); err != nil {
+			return err
+		}
+		c.bytes, c.movedAt = c.bytes-len(c.waiting[0])-waitingOverhead, time.Now()
+		c.waiting[0], c.waiting = nil, c.waiting[1:]
+	}
+	return nil
+}
+
+// dropWaiting counts and drops the waiting messages, and sets the error of later sends. The caller holds mu.
+func (c *outChannel) dropWaiting(reason string, err error) {
+	c.metrics.drops[reason].Add(float64(len(c.waiting)))
+	c.waiting, c.bytes, c.err = nil, 0, err
+}
+
+// checkStall returns ErrSlowReader if the client has taken nothing for maxStall. A client that only publishes may never
+// open the channel, and then merely ceases to be a recipient.
+func (c *outChannel) checkStall(now time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_ = c.flushLocked() // Pion calls flush only after a megabyte.
+	switch {
+	case len(c.waiting) == 0 || now.Sub(c.movedAt) < maxStall:
+		return nil
+	case c.dc == nil:
+		c.willOpen = false
+		c.dropWaiting(dropDataUnopened, nil)
+	default:
+		c.dropWaiting(dropDataFull, ErrSlowReader)
+	}
+	return c.err
 }
 
 // backlog returns the bytes the client has not taken yet.
 func (c *outChannel) backlog() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.dc == nil {
-		return 0
-	}
-	return int(c.dc.BufferedAmount()) // #nosec G115 -- some megabytes
+	return c.backlogLocked()
 }
 
-// holdUntilOpen queues a message until the channel opens. A client that only publishes may never open it. The caller holds mu.
-func (c *outChannel) holdUntilOpen(payload []byte) {
-	if !c.willOpen {
-		return
+func (c *outChannel) backlogLocked() int {
+	if c.dc == nil {
+		return c.bytes
 	}
-	c.waiting = append(c.waiting, payload)
-	c.bytes += len(payload)
-	for len(c.waiting) > maxWaiting || c.bytes > maxWaitingBytes {
-		c.bytes -= len(c.waiting[0])
-		c.waiting[0], c.waiting = nil, c.waiting[1:]
-		c.metrics.drops[dropDataUnopened].Inc()
-	}
+	return c.bytes + int(c.dc.BufferedAmount()) // #nosec G115 -- some megabytes
 }
 
 // noteWillOpen announces that the channel will open.
@@ -121,22 +157,16 @@ func (c *outChannel) write(payload []byte) error {
 func (c *outChannel) opened(dc dataWriter) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed {
-		return
+	if c.err == nil {
+		c.dc = dc
+		_ = c.flushLocked() // the next send reports it
 	}
-	c.dc = dc
-	for _, m := range c.waiting {
-		if c.write(m) != nil {
-			break
-		}
-	}
-	c.waiting, c.bytes = nil, 0
 }
 
 func (c *outChannel) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.closed, c.dc, c.waiting = true, nil, nil
+	c.err, c.dc, c.waiting, c.bytes = ErrClosed, nil, nil, 0
 }
 
 // createChannels creates the data channels on the subscriber connection.
@@ -171,6 +201,8 @@ func (e *Endpoint) useChannel(dc *webrtc.DataChannel) {
 	switch dc.Label() {
 	case labelReliable:
 		c = e.reliable
+		dc.SetBufferedAmountLowThreshold(maxReliableBuffer / 2)
+		dc.OnBufferedAmountLow(c.flush)
 	case labelLossy:
 		c = e.lossy
 	case LabelDataTracks:
@@ -186,7 +218,7 @@ func (e *Endpoint) useChannel(dc *webrtc.DataChannel) {
 func (e *Endpoint) receiveData(dc *webrtc.DataChannel) {
 	label := dc.Label()
 	dc.OnMessage(func(m webrtc.DataChannelMessage) {
-		if len(m.Data) > maxMessageBytes || e.ctx.Err() != nil {
+		if e.ctx.Err() != nil {
 			return
 		}
 		e.sfm.metrics.dataIn.Inc()

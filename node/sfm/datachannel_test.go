@@ -3,6 +3,7 @@ package sfm
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -13,39 +14,48 @@ type stuckWriter struct{ messages, bytes int }
 func (w *stuckWriter) Send(b []byte) error    { w.messages++; w.bytes += len(b); return nil }
 func (w *stuckWriter) BufferedAmount() uint64 { return uint64(w.bytes) }
 
-// A client that does not read loses all messages until it has caught up, which makes one gap instead of many.
-func TestSlowReaderMissesData(t *testing.T) {
+// A client gets every message however far it falls behind, or none after the first that did not fit.
+func TestSlowReaderHasNoGap(t *testing.T) {
 	c := newOutChannel(idleSFM(DefaultConfig()).metrics, true)
+	c.noteWillOpen()
+	message, sent := make([]byte, 1000), 0
+	fill := func() {
+		for ; c.backlog()+len(message) <= maxBacklog; sent++ {
+			require.NoError(t, c.send(message))
+		}
+	}
+	fill()
 	w := &stuckWriter{}
 	c.opened(w)
-	message := make([]byte, 1000)
-	for w.bytes <= maxReliableBuffer {
-		require.NoError(t, c.send(message))
+	require.Less(t, w.bytes, maxReliableBuffer+len(message))
+	for w.bytes > 0 {
+		w.bytes = 0
+		c.flush()
 	}
-	got := w.messages
-	for w.bytes > maxReliableBuffer/2 {
-		require.ErrorIs(t, c.send(message), ErrSlowReader)
-		w.bytes -= 10000
-	}
-	require.Equal(t, got, w.messages)
-	require.NoError(t, c.send(message))
-	require.Equal(t, w.bytes, c.backlog())
+	require.Equal(t, sent, w.messages)
+
+	fill()
+	require.ErrorIs(t, c.send(message), ErrSlowReader)
+	w.bytes = 0
+	require.ErrorIs(t, c.send(message), ErrSlowReader)
+	c.flush()
+	require.Zero(t, w.bytes)
 }
 
 func TestOutChannelIsBounded(t *testing.T) {
 	m := idleSFM(DefaultConfig()).metrics
 	c := newOutChannel(m, true)
 	c.noteWillOpen()
-	for range maxWaiting {
-		require.NoError(t, c.send(make([]byte, 10_000)))
-	}
-	w := &fakeChannel{}
+	require.NoError(t, c.send([]byte("x")))
+	require.NoError(t, c.checkStall(time.Now().Add(maxStall)), "it may never open the channel")
+	require.NoError(t, c.send([]byte("x")))
+	require.Zero(t, c.backlog())
+	w := &fakeChannel{err: errors.New("closed")}
 	c.opened(w)
-	require.Equal(t, maxWaitingBytes/10_000, w.sent, "the latest")
-	w.buffered = maxReliableBuffer + 1
-	require.ErrorIs(t, c.send([]byte("x")), ErrSlowReader)
-	w.buffered, w.err = 0, errors.New("closed")
 	require.ErrorIs(t, c.send([]byte("x")), ErrClosed)
+	w.buffered, w.err = maxReliableBuffer, nil
+	require.NoError(t, c.checkStall(c.movedAt.Add(maxStall-1)))
+	require.ErrorIs(t, c.checkStall(c.movedAt.Add(maxStall)), ErrSlowReader)
 
 	l := newOutChannel(m, false)
 	require.NoError(t, l.send([]byte("x")), "dropped: not open")

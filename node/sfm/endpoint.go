@@ -148,9 +148,9 @@ func (e *Endpoint) RestartICE() { e.do(e.restartICE) }
 func (e *Endpoint) CheckPath() { e.do(e.checkPath) }
 
 // SendData sends a message on the client's reliable or lossy data channel. Lossy messages are dropped while the client
-// is too slow or has no channel. The latest reliable ones wait for the channel to open. It returns ErrDataTooLarge,
-// ErrClosed, or ErrSlowReader if a reliable message was dropped because of the client's backlog. The payload must not
-// be changed afterwards.
+// is too slow or has no channel. Reliable ones wait, also for the channel to open. It returns ErrDataTooLarge,
+// ErrClosed, or ErrSlowReader if the client's backlog is full: it then gets no further reliable message, and has to be
+// disconnected. The payload must not be changed afterwards.
 func (e *Endpoint) SendData(reliable bool, payload []byte) error {
 	if e.ctx.Err() != nil {
 		return ErrClosed
@@ -163,6 +163,10 @@ func (e *Endpoint) SendData(reliable bool, payload []byte) error {
 
 // DataBehind returns the bytes of reliable messages that the client has not taken yet.
 func (e *Endpoint) DataBehind() int { return e.reliable.backlog() }
+
+// CheckData returns ErrSlowReader, as SendData does, if reliable messages have waited too long for a client that reads
+// none. Call it about once a second.
+func (e *Endpoint) CheckData(now time.Time) error { return e.reliable.checkStall(now) }
 
 // SendTrackData sends a packet of a data track. The packet is dropped while the client is too slow. Errors are those of
 // SendData. The payload must not be changed afterwards.

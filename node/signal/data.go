@@ -168,11 +168,7 @@ func ServerData(payload []byte, topic string, reliable bool, destinations []mesh
 	if !reliable {
 		p.Kind = livekit.DataPacket_LOSSY
 	}
-	m, err := dataMessage(p, reliable, "")
-	if err == nil && len(m.Payload) > MaxDataBytes {
-		return mesh.DataMessage{}, fmt.Errorf("%w: %d bytes", ErrDataTooLarge, len(m.Payload))
-	}
-	return m, err
+	return dataMessage(p, reliable, "")
 }
 
 func dataMessage(p *livekit.DataPacket, reliable bool, sender mesh.ParticipantID) (mesh.DataMessage, error) {
@@ -180,11 +176,20 @@ func dataMessage(p *livekit.DataPacket, reliable bool, sender mesh.ParticipantID
 	if err != nil {
 		return mesh.DataMessage{}, fmt.Errorf("signal: encode data message: %w", err)
 	}
+	if len(b) > MaxDataBytes {
+		const text = "%w: %d bytes with its sender and destinations, at most %d are allowed"
+		return mesh.DataMessage{}, fmt.Errorf(text, ErrDataTooLarge, len(b), MaxDataBytes)
+	}
 	m := mesh.DataMessage{Sender: sender, Reliable: reliable, Payload: b}
 	for _, d := range p.DestinationIdentities {
 		m.Destinations = append(m.Destinations, mesh.Identity(d))
 	}
 	slices.Sort(m.Destinations)
 	m.Destinations = slices.Compact(m.Destinations) // repeated destinations must not cause repeated delivery
+	long := func(d mesh.Identity) bool { return len(d) > mesh.MaxNameLength }
+	if len(m.Destinations) > maxListed || slices.ContainsFunc(m.Destinations, long) { // other nodes would refuse it
+		const text = "%w: at most %d destinations of %d bytes are allowed"
+		return mesh.DataMessage{}, fmt.Errorf(text, ErrDataTooLarge, maxListed, mesh.MaxNameLength)
+	}
 	return m, nil
 }

@@ -106,6 +106,7 @@ type Frame struct {
 	//	*Frame_Voices
 	//	*Frame_TrackData
 	//	*Frame_Behind
+	//	*Frame_Gap
 	Body          isFrame_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -311,6 +312,15 @@ func (x *Frame) GetBehind() *Behind {
 	return nil
 }
 
+func (x *Frame) GetGap() *Gap {
+	if x != nil {
+		if x, ok := x.Body.(*Frame_Gap); ok {
+			return x.Gap
+		}
+	}
+	return nil
+}
+
 type isFrame_Body interface {
 	isFrame_Body()
 }
@@ -375,6 +385,10 @@ type Frame_Behind struct {
 	Behind *Behind `protobuf:"bytes,24,opt,name=behind,proto3,oneof"`
 }
 
+type Frame_Gap struct {
+	Gap *Gap `protobuf:"bytes,25,opt,name=gap,proto3,oneof"`
+}
+
 func (*Frame_Hello) isFrame_Body() {}
 
 func (*Frame_Report) isFrame_Body() {}
@@ -404,6 +418,8 @@ func (*Frame_Voices) isFrame_Body() {}
 func (*Frame_TrackData) isFrame_Body() {}
 
 func (*Frame_Behind) isFrame_Body() {}
+
+func (*Frame_Gap) isFrame_Body() {}
 
 // Hello is the first frame in each direction of a stream of the deprecated package peerstream.
 type Hello struct {
@@ -1354,7 +1370,8 @@ func (x *TrackData) GetPayload() []byte {
 // Behind tells a node that sends reliable data about the backlog of a slow participant at the sender of this message, so that it slows down.
 type Behind struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bytes         uint64                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"` // 0: there is no backlog any more, or no need to wait for it
+	Bytes         uint64                 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`  // 0: there is no backlog any more, or no need to wait for it
+	Sender        string                 `protobuf:"bytes,2,opt,name=sender,proto3" json:"sender,omitempty"` // the participant who has to slow down; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1396,6 +1413,135 @@ func (x *Behind) GetBytes() uint64 {
 	return 0
 }
 
+func (x *Behind) GetSender() string {
+	if x != nil {
+		return x.Sender
+	}
+	return ""
+}
+
+// Gap takes the place of reliable messages that the receiver will not get. It disconnects those who miss one.
+type Gap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`            // as Data.number, and from the same count
+	Destinations  []string               `protobuf:"bytes,2,rep,name=destinations,proto3" json:"destinations,omitempty"` // empty: everybody
+	Forgotten     []*Forgotten           `protobuf:"bytes,3,rep,name=forgotten,proto3" json:"forgotten,omitempty"`       // if set, only a participant who has moved and lacks one of these misses something
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Gap) Reset() {
+	*x = Gap{}
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gap) ProtoMessage() {}
+
+func (x *Gap) ProtoReflect() protoreflect.Message {
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gap.ProtoReflect.Descriptor instead.
+func (*Gap) Descriptor() ([]byte, []int) {
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Gap) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Gap) GetDestinations() []string {
+	if x != nil {
+		return x.Destinations
+	}
+	return nil
+}
+
+func (x *Gap) GetForgotten() []*Forgotten {
+	if x != nil {
+		return x.Forgotten
+	}
+	return nil
+}
+
+// Forgotten is the latest message of a participant that its node cannot repeat.
+type Forgotten struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sender        string                 `protobuf:"bytes,1,opt,name=sender,proto3" json:"sender,omitempty"`
+	Sequence      uint32                 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"` // as in LiveKit's DataPacket
+	Recent        bool                   `protobuf:"varint,3,opt,name=recent,proto3" json:"recent,omitempty"`     // it was sent in the time that a client may take to resume
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Forgotten) Reset() {
+	*x = Forgotten{}
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Forgotten) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Forgotten) ProtoMessage() {}
+
+func (x *Forgotten) ProtoReflect() protoreflect.Message {
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Forgotten.ProtoReflect.Descriptor instead.
+func (*Forgotten) Descriptor() ([]byte, []int) {
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Forgotten) GetSender() string {
+	if x != nil {
+		return x.Sender
+	}
+	return ""
+}
+
+func (x *Forgotten) GetSequence() uint32 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *Forgotten) GetRecent() bool {
+	if x != nil {
+		return x.Recent
+	}
+	return false
+}
+
 // EndProposal asks an edge whether the room may end.
 type EndProposal struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1405,7 +1551,7 @@ type EndProposal struct {
 
 func (x *EndProposal) Reset() {
 	*x = EndProposal{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[17]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1417,7 +1563,7 @@ func (x *EndProposal) String() string {
 func (*EndProposal) ProtoMessage() {}
 
 func (x *EndProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[17]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1430,7 +1576,7 @@ func (x *EndProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndProposal.ProtoReflect.Descriptor instead.
 func (*EndProposal) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{17}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{19}
 }
 
 type EndAnswer struct {
@@ -1442,7 +1588,7 @@ type EndAnswer struct {
 
 func (x *EndAnswer) Reset() {
 	*x = EndAnswer{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[18]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1454,7 +1600,7 @@ func (x *EndAnswer) String() string {
 func (*EndAnswer) ProtoMessage() {}
 
 func (x *EndAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[18]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1467,7 +1613,7 @@ func (x *EndAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndAnswer.ProtoReflect.Descriptor instead.
 func (*EndAnswer) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{18}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *EndAnswer) GetEmpty() bool {
@@ -1487,7 +1633,7 @@ type Ended struct {
 
 func (x *Ended) Reset() {
 	*x = Ended{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[19]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1499,7 +1645,7 @@ func (x *Ended) String() string {
 func (*Ended) ProtoMessage() {}
 
 func (x *Ended) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[19]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1512,7 +1658,7 @@ func (x *Ended) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ended.ProtoReflect.Descriptor instead.
 func (*Ended) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{19}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Ended) GetReason() int32 {
@@ -1554,7 +1700,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[20]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1712,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[20]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1725,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{20}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Request) GetId() uint64 {
@@ -1782,7 +1928,7 @@ type Moderate struct {
 
 func (x *Moderate) Reset() {
 	*x = Moderate{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[21]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1794,7 +1940,7 @@ func (x *Moderate) String() string {
 func (*Moderate) ProtoMessage() {}
 
 func (x *Moderate) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[21]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1807,7 +1953,7 @@ func (x *Moderate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moderate.ProtoReflect.Descriptor instead.
 func (*Moderate) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{21}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Moderate) GetIdentity() string {
@@ -1833,7 +1979,7 @@ type SetMetadata struct {
 
 func (x *SetMetadata) Reset() {
 	*x = SetMetadata{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[22]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1845,7 +1991,7 @@ func (x *SetMetadata) String() string {
 func (*SetMetadata) ProtoMessage() {}
 
 func (x *SetMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[22]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1858,7 +2004,7 @@ func (x *SetMetadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMetadata.ProtoReflect.Descriptor instead.
 func (*SetMetadata) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{22}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetMetadata) GetMetadata() string {
@@ -1878,7 +2024,7 @@ type Confirm struct {
 
 func (x *Confirm) Reset() {
 	*x = Confirm{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[23]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +2036,7 @@ func (x *Confirm) String() string {
 func (*Confirm) ProtoMessage() {}
 
 func (x *Confirm) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[23]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +2049,7 @@ func (x *Confirm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
 func (*Confirm) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{23}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Confirm) GetEdges() bool {
@@ -1921,7 +2067,7 @@ type EndRoom struct {
 
 func (x *EndRoom) Reset() {
 	*x = EndRoom{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[24]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1933,7 +2079,7 @@ func (x *EndRoom) String() string {
 func (*EndRoom) ProtoMessage() {}
 
 func (x *EndRoom) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[24]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1946,7 +2092,7 @@ func (x *EndRoom) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndRoom.ProtoReflect.Descriptor instead.
 func (*EndRoom) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{24}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{26}
 }
 
 type List struct {
@@ -1958,7 +2104,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[25]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1970,7 +2116,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[25]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1983,7 +2129,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{25}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *List) GetMirror() bool {
@@ -2004,7 +2150,7 @@ type Seat struct {
 
 func (x *Seat) Reset() {
 	*x = Seat{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[26]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2016,7 +2162,7 @@ func (x *Seat) String() string {
 func (*Seat) ProtoMessage() {}
 
 func (x *Seat) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[26]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2029,7 +2175,7 @@ func (x *Seat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seat.ProtoReflect.Descriptor instead.
 func (*Seat) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{26}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Seat) GetIdentity() string {
@@ -2057,7 +2203,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +2215,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +2228,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{27}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Recall) GetIdentity() string {
@@ -2108,6 +2254,7 @@ type Perform struct {
 	//	*Perform_Call
 	//	*Perform_Move
 	//	*Perform_Forward
+	//	*Perform_Change
 	Task          isPerform_Task `protobuf_oneof:"task"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2115,7 +2262,7 @@ type Perform struct {
 
 func (x *Perform) Reset() {
 	*x = Perform{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2127,7 +2274,7 @@ func (x *Perform) String() string {
 func (*Perform) ProtoMessage() {}
 
 func (x *Perform) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2140,7 +2287,7 @@ func (x *Perform) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Perform.ProtoReflect.Descriptor instead.
 func (*Perform) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{28}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Perform) GetParticipant() string {
@@ -2184,6 +2331,15 @@ func (x *Perform) GetForward() *Forward {
 	return nil
 }
 
+func (x *Perform) GetChange() *Change {
+	if x != nil {
+		if x, ok := x.Task.(*Perform_Change); ok {
+			return x.Change
+		}
+	}
+	return nil
+}
+
 type isPerform_Task interface {
 	isPerform_Task()
 }
@@ -2200,11 +2356,17 @@ type Perform_Forward struct {
 	Forward *Forward `protobuf:"bytes,4,opt,name=forward,proto3,oneof"`
 }
 
+type Perform_Change struct {
+	Change *Change `protobuf:"bytes,5,opt,name=change,proto3,oneof"` // from the owner, in place of a Command, if it may exceed a limit of the record
+}
+
 func (*Perform_Call) isPerform_Task() {}
 
 func (*Perform_Move) isPerform_Task() {}
 
 func (*Perform_Forward) isPerform_Task() {}
+
+func (*Perform_Change) isPerform_Task() {}
 
 // Move sends the participant's client to another room.
 type Move struct {
@@ -2216,7 +2378,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2390,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2403,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{29}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Move) GetTo() *Room {
@@ -2261,7 +2423,7 @@ type Forward struct {
 
 func (x *Forward) Reset() {
 	*x = Forward{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2273,7 +2435,7 @@ func (x *Forward) String() string {
 func (*Forward) ProtoMessage() {}
 
 func (x *Forward) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2286,7 +2448,7 @@ func (x *Forward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forward.ProtoReflect.Descriptor instead.
 func (*Forward) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{30}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Forward) GetTo() string {
@@ -2308,7 +2470,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2320,7 +2482,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2333,7 +2495,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{31}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Call) GetMethod() string {
@@ -2369,7 +2531,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2381,7 +2543,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2394,7 +2556,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{32}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Outcome) GetProblem() uint32 {
@@ -2427,7 +2589,7 @@ type Rooms struct {
 
 func (x *Rooms) Reset() {
 	*x = Rooms{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2439,7 +2601,7 @@ func (x *Rooms) String() string {
 func (*Rooms) ProtoMessage() {}
 
 func (x *Rooms) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2452,7 +2614,7 @@ func (x *Rooms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rooms.ProtoReflect.Descriptor instead.
 func (*Rooms) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{33}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Rooms) GetNames() []string {
@@ -2477,7 +2639,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2489,7 +2651,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2502,7 +2664,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{34}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Response) GetId() uint64 {
@@ -2566,7 +2728,7 @@ type RoomFigures struct {
 
 func (x *RoomFigures) Reset() {
 	*x = RoomFigures{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2578,7 +2740,7 @@ func (x *RoomFigures) String() string {
 func (*RoomFigures) ProtoMessage() {}
 
 func (x *RoomFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2591,7 +2753,7 @@ func (x *RoomFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomFigures.ProtoReflect.Descriptor instead.
 func (*RoomFigures) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{35}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RoomFigures) GetRoom() *Room {
@@ -2643,7 +2805,7 @@ type Room struct {
 
 func (x *Room) Reset() {
 	*x = Room{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2655,7 +2817,7 @@ func (x *Room) String() string {
 func (*Room) ProtoMessage() {}
 
 func (x *Room) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2668,7 +2830,7 @@ func (x *Room) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Room.ProtoReflect.Descriptor instead.
 func (*Room) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{36}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Room) GetName() string {
@@ -2841,13 +3003,15 @@ type Participant struct {
 	TokenStart       int64                  `protobuf:"varint,36,opt,name=token_start,json=tokenStart,proto3" json:"token_start,omitempty"`         // when the token that it joined with was issued, in seconds since 1970; 0 is unknown
 	TokenExpiry      int64                  `protobuf:"varint,37,opt,name=token_expiry,json=tokenExpiry,proto3" json:"token_expiry,omitempty"`      // when that token expires, if it does not say when it was issued
 	ForwardedTo      []string               `protobuf:"bytes,38,rep,name=forwarded_to,json=forwardedTo,proto3" json:"forwarded_to,omitempty"`       // further rooms that show it, also after it has moved to another node
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The attributes "meridian.*", if all together have more bytes than a node of release 0.4 accepts in attributes.
+	ReservedAttributes map[string]string `protobuf:"bytes,40,rep,name=reserved_attributes,json=reservedAttributes,proto3" json:"reserved_attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Participant) Reset() {
 	*x = Participant{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2859,7 +3023,7 @@ func (x *Participant) String() string {
 func (*Participant) ProtoMessage() {}
 
 func (x *Participant) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2872,7 +3036,7 @@ func (x *Participant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Participant.ProtoReflect.Descriptor instead.
 func (*Participant) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{37}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Participant) GetId() string {
@@ -3071,6 +3235,13 @@ func (x *Participant) GetForwardedTo() []string {
 	return nil
 }
 
+func (x *Participant) GetReservedAttributes() map[string]string {
+	if x != nil {
+		return x.ReservedAttributes
+	}
+	return nil
+}
+
 // Backup is a source in its second codec.
 type Backup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3083,7 +3254,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3095,7 +3266,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3108,7 +3279,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{38}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Backup) GetOf() string {
@@ -3146,7 +3317,7 @@ type DataTrack struct {
 
 func (x *DataTrack) Reset() {
 	*x = DataTrack{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3158,7 +3329,7 @@ func (x *DataTrack) String() string {
 func (*DataTrack) ProtoMessage() {}
 
 func (x *DataTrack) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3171,7 +3342,7 @@ func (x *DataTrack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataTrack.ProtoReflect.Descriptor instead.
 func (*DataTrack) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{39}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DataTrack) GetId() string {
@@ -3220,7 +3391,7 @@ type Quality struct {
 
 func (x *Quality) Reset() {
 	*x = Quality{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3232,7 +3403,7 @@ func (x *Quality) String() string {
 func (*Quality) ProtoMessage() {}
 
 func (x *Quality) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3245,7 +3416,7 @@ func (x *Quality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quality.ProtoReflect.Descriptor instead.
 func (*Quality) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{40}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Quality) GetLevel() uint32 {
@@ -3279,7 +3450,7 @@ type Permission struct {
 
 func (x *Permission) Reset() {
 	*x = Permission{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3291,7 +3462,7 @@ func (x *Permission) String() string {
 func (*Permission) ProtoMessage() {}
 
 func (x *Permission) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3304,7 +3475,7 @@ func (x *Permission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permission.ProtoReflect.Descriptor instead.
 func (*Permission) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{41}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Permission) GetCanSubscribe() bool {
@@ -3379,7 +3550,7 @@ type SubscriberACL struct {
 
 func (x *SubscriberACL) Reset() {
 	*x = SubscriberACL{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3391,7 +3562,7 @@ func (x *SubscriberACL) String() string {
 func (*SubscriberACL) ProtoMessage() {}
 
 func (x *SubscriberACL) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3404,7 +3575,7 @@ func (x *SubscriberACL) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriberACL.ProtoReflect.Descriptor instead.
 func (*SubscriberACL) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{42}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SubscriberACL) GetIdentities() map[string]*SourceList {
@@ -3423,7 +3594,7 @@ type SourceList struct {
 
 func (x *SourceList) Reset() {
 	*x = SourceList{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3435,7 +3606,7 @@ func (x *SourceList) String() string {
 func (*SourceList) ProtoMessage() {}
 
 func (x *SourceList) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3448,7 +3619,7 @@ func (x *SourceList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceList.ProtoReflect.Descriptor instead.
 func (*SourceList) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{43}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SourceList) GetSources() []string {
@@ -3489,7 +3660,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3501,7 +3672,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3514,7 +3685,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{44}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Source) GetId() string {
@@ -3691,7 +3862,7 @@ type Encoding struct {
 
 func (x *Encoding) Reset() {
 	*x = Encoding{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3703,7 +3874,7 @@ func (x *Encoding) String() string {
 func (*Encoding) ProtoMessage() {}
 
 func (x *Encoding) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3716,7 +3887,7 @@ func (x *Encoding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encoding.ProtoReflect.Descriptor instead.
 func (*Encoding) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{45}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Encoding) GetRid() string {
@@ -3764,7 +3935,7 @@ type HeaderExtension struct {
 
 func (x *HeaderExtension) Reset() {
 	*x = HeaderExtension{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3776,7 +3947,7 @@ func (x *HeaderExtension) String() string {
 func (*HeaderExtension) ProtoMessage() {}
 
 func (x *HeaderExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3789,7 +3960,7 @@ func (x *HeaderExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderExtension.ProtoReflect.Descriptor instead.
 func (*HeaderExtension) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{46}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *HeaderExtension) GetId() uint32 {
@@ -3810,7 +3981,7 @@ var File_meridian_directory_v1_directory_proto protoreflect.FileDescriptor
 
 const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\n" +
-	"%meridian/directory/v1/directory.proto\x12\x15meridian.directory.v1\"\xf3\a\n" +
+	"%meridian/directory/v1/directory.proto\x12\x15meridian.directory.v1\"\xa3\b\n" +
 	"\x05Frame\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04room\x18\x02 \x01(\tR\x04room\x12\x14\n" +
@@ -3833,7 +4004,8 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\x06voices\x18\x16 \x01(\v2\x1d.meridian.directory.v1.VoicesH\x00R\x06voices\x12A\n" +
 	"\n" +
 	"track_data\x18\x17 \x01(\v2 .meridian.directory.v1.TrackDataH\x00R\ttrackData\x127\n" +
-	"\x06behind\x18\x18 \x01(\v2\x1d.meridian.directory.v1.BehindH\x00R\x06behindB\x06\n" +
+	"\x06behind\x18\x18 \x01(\v2\x1d.meridian.directory.v1.BehindH\x00R\x06behind\x12.\n" +
+	"\x03gap\x18\x19 \x01(\v2\x1a.meridian.directory.v1.GapH\x00R\x03gapB\x06\n" +
 	"\x04body\"Z\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12/\n" +
@@ -3905,9 +4077,18 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\bloudness\x18\x02 \x01(\rR\bloudness\";\n" +
 	"\tTrackData\x12\x14\n" +
 	"\x05track\x18\x01 \x01(\tR\x05track\x12\x18\n" +
-	"\apayload\x18\x02 \x01(\fR\apayload\"\x1e\n" +
+	"\apayload\x18\x02 \x01(\fR\apayload\"6\n" +
 	"\x06Behind\x12\x14\n" +
-	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\"\r\n" +
+	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x16\n" +
+	"\x06sender\x18\x02 \x01(\tR\x06sender\"\x81\x01\n" +
+	"\x03Gap\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\"\n" +
+	"\fdestinations\x18\x02 \x03(\tR\fdestinations\x12>\n" +
+	"\tforgotten\x18\x03 \x03(\v2 .meridian.directory.v1.ForgottenR\tforgotten\"W\n" +
+	"\tForgotten\x12\x16\n" +
+	"\x06sender\x18\x01 \x01(\tR\x06sender\x12\x1a\n" +
+	"\bsequence\x18\x02 \x01(\rR\bsequence\x12\x16\n" +
+	"\x06recent\x18\x03 \x01(\bR\x06recent\"\r\n" +
 	"\vEndProposal\"!\n" +
 	"\tEndAnswer\x12\x14\n" +
 	"\x05empty\x18\x01 \x01(\bR\x05empty\"9\n" +
@@ -3945,12 +4126,13 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\x04take\x18\x02 \x01(\bR\x04take\">\n" +
 	"\x06Recall\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x18\n" +
-	"\aprofile\x18\x02 \x01(\x06R\aprofile\"\xd5\x01\n" +
+	"\aprofile\x18\x02 \x01(\x06R\aprofile\"\x8e\x02\n" +
 	"\aPerform\x12 \n" +
 	"\vparticipant\x18\x01 \x01(\tR\vparticipant\x121\n" +
 	"\x04call\x18\x02 \x01(\v2\x1b.meridian.directory.v1.CallH\x00R\x04call\x121\n" +
 	"\x04move\x18\x03 \x01(\v2\x1b.meridian.directory.v1.MoveH\x00R\x04move\x12:\n" +
-	"\aforward\x18\x04 \x01(\v2\x1e.meridian.directory.v1.ForwardH\x00R\aforwardB\x06\n" +
+	"\aforward\x18\x04 \x01(\v2\x1e.meridian.directory.v1.ForwardH\x00R\aforward\x127\n" +
+	"\x06change\x18\x05 \x01(\v2\x1d.meridian.directory.v1.ChangeH\x00R\x06changeB\x06\n" +
 	"\x04task\"3\n" +
 	"\x04Move\x12+\n" +
 	"\x02to\x18\x01 \x01(\v2\x1b.meridian.directory.v1.RoomR\x02to\"\x19\n" +
@@ -4003,7 +4185,8 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\aregions\x18\x15 \x01(\tR\aregions\x12\x18\n" +
 	"\avisited\x18\x16 \x01(\bR\avisited\x12'\n" +
 	"\x0fsubscriber_kbit\x18\x17 \x01(\rR\x0esubscriberKbit\x12%\n" +
-	"\x0epublisher_kbit\x18\x18 \x01(\rR\rpublisherKbit\"\x83\t\n" +
+	"\x0epublisher_kbit\x18\x18 \x01(\rR\rpublisherKbit\"\xb7\n" +
+	"\n" +
 	"\vParticipant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x12\n" +
@@ -4041,8 +4224,12 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\vtoken_start\x18$ \x01(\x03R\n" +
 	"tokenStart\x12!\n" +
 	"\ftoken_expiry\x18% \x01(\x03R\vtokenExpiry\x12!\n" +
-	"\fforwarded_to\x18& \x03(\tR\vforwardedTo\x1a=\n" +
+	"\fforwarded_to\x18& \x03(\tR\vforwardedTo\x12k\n" +
+	"\x13reserved_attributes\x18( \x03(\v2:.meridian.directory.v1.Participant.ReservedAttributesEntryR\x12reservedAttributes\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aE\n" +
+	"\x17ReservedAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"h\n" +
 	"\x06Backup\x12\x0e\n" +
@@ -4146,7 +4333,7 @@ func file_meridian_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_meridian_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_meridian_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_meridian_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_meridian_directory_v1_directory_proto_goTypes = []any{
 	(Status)(0),             // 0: meridian.directory.v1.Status
 	(*Frame)(nil),           // 1: meridian.directory.v1.Frame
@@ -4166,39 +4353,42 @@ var file_meridian_directory_v1_directory_proto_goTypes = []any{
 	(*Voice)(nil),           // 15: meridian.directory.v1.Voice
 	(*TrackData)(nil),       // 16: meridian.directory.v1.TrackData
 	(*Behind)(nil),          // 17: meridian.directory.v1.Behind
-	(*EndProposal)(nil),     // 18: meridian.directory.v1.EndProposal
-	(*EndAnswer)(nil),       // 19: meridian.directory.v1.EndAnswer
-	(*Ended)(nil),           // 20: meridian.directory.v1.Ended
-	(*Request)(nil),         // 21: meridian.directory.v1.Request
-	(*Moderate)(nil),        // 22: meridian.directory.v1.Moderate
-	(*SetMetadata)(nil),     // 23: meridian.directory.v1.SetMetadata
-	(*Confirm)(nil),         // 24: meridian.directory.v1.Confirm
-	(*EndRoom)(nil),         // 25: meridian.directory.v1.EndRoom
-	(*List)(nil),            // 26: meridian.directory.v1.List
-	(*Seat)(nil),            // 27: meridian.directory.v1.Seat
-	(*Recall)(nil),          // 28: meridian.directory.v1.Recall
-	(*Perform)(nil),         // 29: meridian.directory.v1.Perform
-	(*Move)(nil),            // 30: meridian.directory.v1.Move
-	(*Forward)(nil),         // 31: meridian.directory.v1.Forward
-	(*Call)(nil),            // 32: meridian.directory.v1.Call
-	(*Outcome)(nil),         // 33: meridian.directory.v1.Outcome
-	(*Rooms)(nil),           // 34: meridian.directory.v1.Rooms
-	(*Response)(nil),        // 35: meridian.directory.v1.Response
-	(*RoomFigures)(nil),     // 36: meridian.directory.v1.RoomFigures
-	(*Room)(nil),            // 37: meridian.directory.v1.Room
-	(*Participant)(nil),     // 38: meridian.directory.v1.Participant
-	(*Backup)(nil),          // 39: meridian.directory.v1.Backup
-	(*DataTrack)(nil),       // 40: meridian.directory.v1.DataTrack
-	(*Quality)(nil),         // 41: meridian.directory.v1.Quality
-	(*Permission)(nil),      // 42: meridian.directory.v1.Permission
-	(*SubscriberACL)(nil),   // 43: meridian.directory.v1.SubscriberACL
-	(*SourceList)(nil),      // 44: meridian.directory.v1.SourceList
-	(*Source)(nil),          // 45: meridian.directory.v1.Source
-	(*Encoding)(nil),        // 46: meridian.directory.v1.Encoding
-	(*HeaderExtension)(nil), // 47: meridian.directory.v1.HeaderExtension
-	nil,                     // 48: meridian.directory.v1.Change.AttributesEntry
-	nil,                     // 49: meridian.directory.v1.Participant.AttributesEntry
-	nil,                     // 50: meridian.directory.v1.SubscriberACL.IdentitiesEntry
+	(*Gap)(nil),             // 18: meridian.directory.v1.Gap
+	(*Forgotten)(nil),       // 19: meridian.directory.v1.Forgotten
+	(*EndProposal)(nil),     // 20: meridian.directory.v1.EndProposal
+	(*EndAnswer)(nil),       // 21: meridian.directory.v1.EndAnswer
+	(*Ended)(nil),           // 22: meridian.directory.v1.Ended
+	(*Request)(nil),         // 23: meridian.directory.v1.Request
+	(*Moderate)(nil),        // 24: meridian.directory.v1.Moderate
+	(*SetMetadata)(nil),     // 25: meridian.directory.v1.SetMetadata
+	(*Confirm)(nil),         // 26: meridian.directory.v1.Confirm
+	(*EndRoom)(nil),         // 27: meridian.directory.v1.EndRoom
+	(*List)(nil),            // 28: meridian.directory.v1.List
+	(*Seat)(nil),            // 29: meridian.directory.v1.Seat
+	(*Recall)(nil),          // 30: meridian.directory.v1.Recall
+	(*Perform)(nil),         // 31: meridian.directory.v1.Perform
+	(*Move)(nil),            // 32: meridian.directory.v1.Move
+	(*Forward)(nil),         // 33: meridian.directory.v1.Forward
+	(*Call)(nil),            // 34: meridian.directory.v1.Call
+	(*Outcome)(nil),         // 35: meridian.directory.v1.Outcome
+	(*Rooms)(nil),           // 36: meridian.directory.v1.Rooms
+	(*Response)(nil),        // 37: meridian.directory.v1.Response
+	(*RoomFigures)(nil),     // 38: meridian.directory.v1.RoomFigures
+	(*Room)(nil),            // 39: meridian.directory.v1.Room
+	(*Participant)(nil),     // 40: meridian.directory.v1.Participant
+	(*Backup)(nil),          // 41: meridian.directory.v1.Backup
+	(*DataTrack)(nil),       // 42: meridian.directory.v1.DataTrack
+	(*Quality)(nil),         // 43: meridian.directory.v1.Quality
+	(*Permission)(nil),      // 44: meridian.directory.v1.Permission
+	(*SubscriberACL)(nil),   // 45: meridian.directory.v1.SubscriberACL
+	(*SourceList)(nil),      // 46: meridian.directory.v1.SourceList
+	(*Source)(nil),          // 47: meridian.directory.v1.Source
+	(*Encoding)(nil),        // 48: meridian.directory.v1.Encoding
+	(*HeaderExtension)(nil), // 49: meridian.directory.v1.HeaderExtension
+	nil,                     // 50: meridian.directory.v1.Change.AttributesEntry
+	nil,                     // 51: meridian.directory.v1.Participant.AttributesEntry
+	nil,                     // 52: meridian.directory.v1.Participant.ReservedAttributesEntry
+	nil,                     // 53: meridian.directory.v1.SubscriberACL.IdentitiesEntry
 }
 var file_meridian_directory_v1_directory_proto_depIdxs = []int32{
 	2,  // 0: meridian.directory.v1.Frame.hello:type_name -> meridian.directory.v1.Hello
@@ -4208,68 +4398,72 @@ var file_meridian_directory_v1_directory_proto_depIdxs = []int32{
 	6,  // 4: meridian.directory.v1.Frame.detach:type_name -> meridian.directory.v1.Detach
 	7,  // 5: meridian.directory.v1.Frame.command:type_name -> meridian.directory.v1.Command
 	13, // 6: meridian.directory.v1.Frame.data:type_name -> meridian.directory.v1.Data
-	18, // 7: meridian.directory.v1.Frame.end_proposal:type_name -> meridian.directory.v1.EndProposal
-	19, // 8: meridian.directory.v1.Frame.end_answer:type_name -> meridian.directory.v1.EndAnswer
-	20, // 9: meridian.directory.v1.Frame.ended:type_name -> meridian.directory.v1.Ended
-	21, // 10: meridian.directory.v1.Frame.request:type_name -> meridian.directory.v1.Request
-	35, // 11: meridian.directory.v1.Frame.response:type_name -> meridian.directory.v1.Response
+	20, // 7: meridian.directory.v1.Frame.end_proposal:type_name -> meridian.directory.v1.EndProposal
+	21, // 8: meridian.directory.v1.Frame.end_answer:type_name -> meridian.directory.v1.EndAnswer
+	22, // 9: meridian.directory.v1.Frame.ended:type_name -> meridian.directory.v1.Ended
+	23, // 10: meridian.directory.v1.Frame.request:type_name -> meridian.directory.v1.Request
+	37, // 11: meridian.directory.v1.Frame.response:type_name -> meridian.directory.v1.Response
 	14, // 12: meridian.directory.v1.Frame.voices:type_name -> meridian.directory.v1.Voices
 	16, // 13: meridian.directory.v1.Frame.track_data:type_name -> meridian.directory.v1.TrackData
 	17, // 14: meridian.directory.v1.Frame.behind:type_name -> meridian.directory.v1.Behind
-	38, // 15: meridian.directory.v1.Report.participants:type_name -> meridian.directory.v1.Participant
-	37, // 16: meridian.directory.v1.Report.known:type_name -> meridian.directory.v1.Room
-	38, // 17: meridian.directory.v1.Report.remembered:type_name -> meridian.directory.v1.Participant
-	38, // 18: meridian.directory.v1.Report.departed:type_name -> meridian.directory.v1.Participant
-	38, // 19: meridian.directory.v1.Report.visits:type_name -> meridian.directory.v1.Participant
-	38, // 20: meridian.directory.v1.Update.participants:type_name -> meridian.directory.v1.Participant
-	37, // 21: meridian.directory.v1.Update.room:type_name -> meridian.directory.v1.Room
-	8,  // 22: meridian.directory.v1.Command.order:type_name -> meridian.directory.v1.Order
-	9,  // 23: meridian.directory.v1.Order.evict:type_name -> meridian.directory.v1.Evict
-	10, // 24: meridian.directory.v1.Order.mute:type_name -> meridian.directory.v1.Mute
-	11, // 25: meridian.directory.v1.Order.change:type_name -> meridian.directory.v1.Change
-	12, // 26: meridian.directory.v1.Order.subscribe:type_name -> meridian.directory.v1.Subscribe
-	48, // 27: meridian.directory.v1.Change.attributes:type_name -> meridian.directory.v1.Change.AttributesEntry
-	42, // 28: meridian.directory.v1.Change.permission:type_name -> meridian.directory.v1.Permission
-	15, // 29: meridian.directory.v1.Voices.voices:type_name -> meridian.directory.v1.Voice
-	22, // 30: meridian.directory.v1.Request.moderate:type_name -> meridian.directory.v1.Moderate
-	23, // 31: meridian.directory.v1.Request.set_metadata:type_name -> meridian.directory.v1.SetMetadata
-	25, // 32: meridian.directory.v1.Request.end_room:type_name -> meridian.directory.v1.EndRoom
-	26, // 33: meridian.directory.v1.Request.list:type_name -> meridian.directory.v1.List
-	13, // 34: meridian.directory.v1.Request.send:type_name -> meridian.directory.v1.Data
-	27, // 35: meridian.directory.v1.Request.seat:type_name -> meridian.directory.v1.Seat
-	37, // 36: meridian.directory.v1.Request.create:type_name -> meridian.directory.v1.Room
-	34, // 37: meridian.directory.v1.Request.rooms:type_name -> meridian.directory.v1.Rooms
-	28, // 38: meridian.directory.v1.Request.recall:type_name -> meridian.directory.v1.Recall
-	29, // 39: meridian.directory.v1.Request.perform:type_name -> meridian.directory.v1.Perform
-	24, // 40: meridian.directory.v1.Request.confirm:type_name -> meridian.directory.v1.Confirm
-	8,  // 41: meridian.directory.v1.Moderate.order:type_name -> meridian.directory.v1.Order
-	32, // 42: meridian.directory.v1.Perform.call:type_name -> meridian.directory.v1.Call
-	30, // 43: meridian.directory.v1.Perform.move:type_name -> meridian.directory.v1.Move
-	31, // 44: meridian.directory.v1.Perform.forward:type_name -> meridian.directory.v1.Forward
-	37, // 45: meridian.directory.v1.Move.to:type_name -> meridian.directory.v1.Room
-	0,  // 46: meridian.directory.v1.Response.status:type_name -> meridian.directory.v1.Status
-	37, // 47: meridian.directory.v1.Response.room:type_name -> meridian.directory.v1.Room
-	38, // 48: meridian.directory.v1.Response.participants:type_name -> meridian.directory.v1.Participant
-	36, // 49: meridian.directory.v1.Response.rooms:type_name -> meridian.directory.v1.RoomFigures
-	33, // 50: meridian.directory.v1.Response.outcome:type_name -> meridian.directory.v1.Outcome
-	37, // 51: meridian.directory.v1.RoomFigures.room:type_name -> meridian.directory.v1.Room
-	49, // 52: meridian.directory.v1.Participant.attributes:type_name -> meridian.directory.v1.Participant.AttributesEntry
-	42, // 53: meridian.directory.v1.Participant.permission:type_name -> meridian.directory.v1.Permission
-	45, // 54: meridian.directory.v1.Participant.sources:type_name -> meridian.directory.v1.Source
-	43, // 55: meridian.directory.v1.Participant.subscribers:type_name -> meridian.directory.v1.SubscriberACL
-	41, // 56: meridian.directory.v1.Participant.quality:type_name -> meridian.directory.v1.Quality
-	40, // 57: meridian.directory.v1.Participant.data_tracks:type_name -> meridian.directory.v1.DataTrack
-	39, // 58: meridian.directory.v1.Participant.backups:type_name -> meridian.directory.v1.Backup
-	45, // 59: meridian.directory.v1.Backup.source:type_name -> meridian.directory.v1.Source
-	50, // 60: meridian.directory.v1.SubscriberACL.identities:type_name -> meridian.directory.v1.SubscriberACL.IdentitiesEntry
-	46, // 61: meridian.directory.v1.Source.encodings:type_name -> meridian.directory.v1.Encoding
-	47, // 62: meridian.directory.v1.Source.extensions:type_name -> meridian.directory.v1.HeaderExtension
-	44, // 63: meridian.directory.v1.SubscriberACL.IdentitiesEntry.value:type_name -> meridian.directory.v1.SourceList
-	64, // [64:64] is the sub-list for method output_type
-	64, // [64:64] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	18, // 15: meridian.directory.v1.Frame.gap:type_name -> meridian.directory.v1.Gap
+	40, // 16: meridian.directory.v1.Report.participants:type_name -> meridian.directory.v1.Participant
+	39, // 17: meridian.directory.v1.Report.known:type_name -> meridian.directory.v1.Room
+	40, // 18: meridian.directory.v1.Report.remembered:type_name -> meridian.directory.v1.Participant
+	40, // 19: meridian.directory.v1.Report.departed:type_name -> meridian.directory.v1.Participant
+	40, // 20: meridian.directory.v1.Report.visits:type_name -> meridian.directory.v1.Participant
+	40, // 21: meridian.directory.v1.Update.participants:type_name -> meridian.directory.v1.Participant
+	39, // 22: meridian.directory.v1.Update.room:type_name -> meridian.directory.v1.Room
+	8,  // 23: meridian.directory.v1.Command.order:type_name -> meridian.directory.v1.Order
+	9,  // 24: meridian.directory.v1.Order.evict:type_name -> meridian.directory.v1.Evict
+	10, // 25: meridian.directory.v1.Order.mute:type_name -> meridian.directory.v1.Mute
+	11, // 26: meridian.directory.v1.Order.change:type_name -> meridian.directory.v1.Change
+	12, // 27: meridian.directory.v1.Order.subscribe:type_name -> meridian.directory.v1.Subscribe
+	50, // 28: meridian.directory.v1.Change.attributes:type_name -> meridian.directory.v1.Change.AttributesEntry
+	44, // 29: meridian.directory.v1.Change.permission:type_name -> meridian.directory.v1.Permission
+	15, // 30: meridian.directory.v1.Voices.voices:type_name -> meridian.directory.v1.Voice
+	19, // 31: meridian.directory.v1.Gap.forgotten:type_name -> meridian.directory.v1.Forgotten
+	24, // 32: meridian.directory.v1.Request.moderate:type_name -> meridian.directory.v1.Moderate
+	25, // 33: meridian.directory.v1.Request.set_metadata:type_name -> meridian.directory.v1.SetMetadata
+	27, // 34: meridian.directory.v1.Request.end_room:type_name -> meridian.directory.v1.EndRoom
+	28, // 35: meridian.directory.v1.Request.list:type_name -> meridian.directory.v1.List
+	13, // 36: meridian.directory.v1.Request.send:type_name -> meridian.directory.v1.Data
+	29, // 37: meridian.directory.v1.Request.seat:type_name -> meridian.directory.v1.Seat
+	39, // 38: meridian.directory.v1.Request.create:type_name -> meridian.directory.v1.Room
+	36, // 39: meridian.directory.v1.Request.rooms:type_name -> meridian.directory.v1.Rooms
+	30, // 40: meridian.directory.v1.Request.recall:type_name -> meridian.directory.v1.Recall
+	31, // 41: meridian.directory.v1.Request.perform:type_name -> meridian.directory.v1.Perform
+	26, // 42: meridian.directory.v1.Request.confirm:type_name -> meridian.directory.v1.Confirm
+	8,  // 43: meridian.directory.v1.Moderate.order:type_name -> meridian.directory.v1.Order
+	34, // 44: meridian.directory.v1.Perform.call:type_name -> meridian.directory.v1.Call
+	32, // 45: meridian.directory.v1.Perform.move:type_name -> meridian.directory.v1.Move
+	33, // 46: meridian.directory.v1.Perform.forward:type_name -> meridian.directory.v1.Forward
+	11, // 47: meridian.directory.v1.Perform.change:type_name -> meridian.directory.v1.Change
+	39, // 48: meridian.directory.v1.Move.to:type_name -> meridian.directory.v1.Room
+	0,  // 49: meridian.directory.v1.Response.status:type_name -> meridian.directory.v1.Status
+	39, // 50: meridian.directory.v1.Response.room:type_name -> meridian.directory.v1.Room
+	40, // 51: meridian.directory.v1.Response.participants:type_name -> meridian.directory.v1.Participant
+	38, // 52: meridian.directory.v1.Response.rooms:type_name -> meridian.directory.v1.RoomFigures
+	35, // 53: meridian.directory.v1.Response.outcome:type_name -> meridian.directory.v1.Outcome
+	39, // 54: meridian.directory.v1.RoomFigures.room:type_name -> meridian.directory.v1.Room
+	51, // 55: meridian.directory.v1.Participant.attributes:type_name -> meridian.directory.v1.Participant.AttributesEntry
+	44, // 56: meridian.directory.v1.Participant.permission:type_name -> meridian.directory.v1.Permission
+	47, // 57: meridian.directory.v1.Participant.sources:type_name -> meridian.directory.v1.Source
+	45, // 58: meridian.directory.v1.Participant.subscribers:type_name -> meridian.directory.v1.SubscriberACL
+	43, // 59: meridian.directory.v1.Participant.quality:type_name -> meridian.directory.v1.Quality
+	42, // 60: meridian.directory.v1.Participant.data_tracks:type_name -> meridian.directory.v1.DataTrack
+	41, // 61: meridian.directory.v1.Participant.backups:type_name -> meridian.directory.v1.Backup
+	52, // 62: meridian.directory.v1.Participant.reserved_attributes:type_name -> meridian.directory.v1.Participant.ReservedAttributesEntry
+	47, // 63: meridian.directory.v1.Backup.source:type_name -> meridian.directory.v1.Source
+	53, // 64: meridian.directory.v1.SubscriberACL.identities:type_name -> meridian.directory.v1.SubscriberACL.IdentitiesEntry
+	48, // 65: meridian.directory.v1.Source.encodings:type_name -> meridian.directory.v1.Encoding
+	49, // 66: meridian.directory.v1.Source.extensions:type_name -> meridian.directory.v1.HeaderExtension
+	46, // 67: meridian.directory.v1.SubscriberACL.IdentitiesEntry.value:type_name -> meridian.directory.v1.SourceList
+	68, // [68:68] is the sub-list for method output_type
+	68, // [68:68] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_meridian_directory_v1_directory_proto_init() }
@@ -4293,6 +4487,7 @@ func file_meridian_directory_v1_directory_proto_init() {
 		(*Frame_Voices)(nil),
 		(*Frame_TrackData)(nil),
 		(*Frame_Behind)(nil),
+		(*Frame_Gap)(nil),
 	}
 	file_meridian_directory_v1_directory_proto_msgTypes[7].OneofWrappers = []any{
 		(*Order_Evict)(nil),
@@ -4301,7 +4496,7 @@ func file_meridian_directory_v1_directory_proto_init() {
 		(*Order_Subscribe)(nil),
 	}
 	file_meridian_directory_v1_directory_proto_msgTypes[10].OneofWrappers = []any{}
-	file_meridian_directory_v1_directory_proto_msgTypes[20].OneofWrappers = []any{
+	file_meridian_directory_v1_directory_proto_msgTypes[22].OneofWrappers = []any{
 		(*Request_Moderate)(nil),
 		(*Request_SetMetadata)(nil),
 		(*Request_EndRoom)(nil),
@@ -4314,10 +4509,11 @@ func file_meridian_directory_v1_directory_proto_init() {
 		(*Request_Perform)(nil),
 		(*Request_Confirm)(nil),
 	}
-	file_meridian_directory_v1_directory_proto_msgTypes[28].OneofWrappers = []any{
+	file_meridian_directory_v1_directory_proto_msgTypes[30].OneofWrappers = []any{
 		(*Perform_Call)(nil),
 		(*Perform_Move)(nil),
 		(*Perform_Forward)(nil),
+		(*Perform_Change)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4325,7 +4521,7 @@ func file_meridian_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meridian_directory_v1_directory_proto_rawDesc), len(file_meridian_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   50,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,10 +1,12 @@
 package wire
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -25,6 +27,12 @@ const (
 	MaxNodes        = 4096
 	maxPayload      = 1 << 20 // bytes of one data message
 	maxScore        = 5       // mean opinion score
+)
+
+// A record shares its frame with that of the room, and with the profiles of those who left.
+const (
+	MaxRecordBytes = 3 << 19   // of a record of this node, with all its parts
+	RecordHeadroom = 256 << 10 // of that, for what a node adds without a request
 )
 
 // ErrFrame is wrapped by the errors for frames that exceed a limit or are invalid.
@@ -60,6 +68,11 @@ func Check(f *pb.Frame, from mesh.NodeID) error {
 		return checkPin(b.Ended.GetRegions())
 	case *pb.Frame_Data:
 		return CheckData(b.Data)
+	case *pb.Frame_Gap:
+		to, forgotten := b.Gap.GetDestinations(), b.Gap.GetForgotten()
+		return errors.Join(atMost("destinations", len(to), maxDestinations), atMost("senders", len(forgotten), MaxBatch))
+	case *pb.Frame_Behind:
+		return short("sender", b.Behind.GetSender())
 	case *pb.Frame_Voices:
 		return atMost("voices", len(b.Voices.GetVoices()), MaxBatch)
 	case *pb.Frame_TrackData:
@@ -136,6 +149,8 @@ func checkParticipant(p *pb.Participant) error {
 	errs := []error{
 		short("participant", p.GetId()), short("name", p.GetName()), short("kind", p.GetKind()), short("region", p.GetRegion()),
 		atMost("metadata", len(p.GetMetadata()), mesh.MaxMetadataBytes), checkAttributes(p.GetAttributes()),
+		atMost("attributes", mesh.AttributesBytes(p.GetAttributes())+mesh.AttributesBytes(p.GetReservedAttributes()),
+			mesh.MaxAttributesBytes+2*mesh.ReservedAttributeBytes),
 		checkPermission(p.GetPermission()), atMost("capabilities", len(p.GetCapabilities()), maxList),
 		atMost("sources", len(p.GetSources()), mesh.MaxSourcesPerMember),
 		atMost("access list", len(p.GetSubscribers().GetIdentities()), maxACL),
@@ -216,6 +231,9 @@ func checkOrder(o *pb.Order) error {
 }
 
 func checkTask(w *pb.Perform) error {
+	if w.GetChange() != nil {
+		return checkOrder(&pb.Order{Kind: &pb.Order_Change{Change: w.GetChange()}})
+	}
 	c := w.GetCall()
 	return errors.Join(short("method", c.GetMethod()), atMost("payload", len(c.GetPayload()), maxPayload), CheckRoom(w.GetMove().GetTo()), shortRoom(w.GetForward().GetTo()))
 }
@@ -236,21 +254,19 @@ func checkPermission(p *pb.Permission) error {
 }
 
 func checkAttributes(a map[string]string) error {
-	n := 0
-	for k, v := range a {
-		n += len(k) + len(v)
-	}
-	return atMost("attributes", n, mesh.MaxAttributesBytes)
+	return atMost("attributes", mesh.AttributesBytes(a), mesh.MaxAttributesBytes)
 }
 
-// CheckOwn checks a record of this node as the other nodes will, because an invalid one would make them refuse its frame.
-func CheckOwn(p mesh.Participant, self mesh.NodeID) error {
+// CheckOwn checks a record of this node as the other nodes will, because an invalid one would make them refuse its
+// frame. It may have size bytes. The error is fit for a client.
+func CheckOwn(p mesh.Participant, self mesh.NodeID, size int) error {
 	w := EncodeParticipant(p)
-	if err := checkBatch([]*pb.Participant{w}, self); err != nil {
-		return err
+	b, err := proto.Marshal(w) // fails for strings that are not UTF-8
+	if err = cmp.Or(err, checkBatch([]*pb.Participant{w}, self), atMost("bytes", len(b), size)); err != nil {
+		cause := strings.ReplaceAll(err.Error(), ErrFrame.Error()+": ", "")
+		return fmt.Errorf("the participant's record exceeds a limit: %s", cause)
 	}
-	_, err := proto.Marshal(w) // fails for strings that are not UTF-8
-	return err
+	return nil
 }
 
 func short(what, s string) error { return atMost(what, len(s), maxShort) }

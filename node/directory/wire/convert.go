@@ -20,6 +20,11 @@ func EncodeParticipant(p mesh.Participant) *pb.Participant {
 		Version: p.Version, Node: string(p.Node), FirstNode: string(p.FirstNode), Region: string(p.Region), ClientProtocol: p.ClientProtocol,
 		Capabilities: slices.Clone(p.Capabilities), Publisher: p.Publisher, DisconnectReason: p.DisconnectReason,
 	}
+	if mesh.AttributesBytes(p.Attributes) > mesh.MaxAttributesBytes {
+		w.ReservedAttributes = maps.Clone(p.Attributes)
+		maps.DeleteFunc(w.ReservedAttributes, func(key, _ string) bool { return !mesh.IsReservedAttribute(key) })
+		maps.DeleteFunc(w.Attributes, func(key, _ string) bool { return mesh.IsReservedAttribute(key) })
+	}
 	if p.Quality != (mesh.Quality{}) {
 		w.Quality = &pb.Quality{Level: uint32(p.Quality.Level), Score: p.Quality.Score}
 	}
@@ -54,6 +59,10 @@ func DecodeParticipant(w *pb.Participant) mesh.Participant {
 		Node: mesh.NodeID(w.GetNode()), FirstNode: mesh.NodeID(w.GetFirstNode()), Region: mesh.Region(w.GetRegion()), ClientProtocol: w.GetClientProtocol(),
 		Capabilities: w.GetCapabilities(), Publisher: w.GetPublisher(), DisconnectReason: w.GetDisconnectReason(),
 		Profile: w.GetProfile(), Token: mesh.TokenDate{Start: w.GetTokenStart(), Expiry: w.GetTokenExpiry()},
+	}
+	if reserved := w.GetReservedAttributes(); len(reserved) > 0 {
+		p.Attributes = maps.Clone(reserved)
+		maps.Copy(p.Attributes, w.GetAttributes())
 	}
 	p.Quality = mesh.Quality{Level: uint8(min(w.GetQuality().GetLevel(), math.MaxUint8)), Score: w.GetQuality().GetScore()}
 	for _, s := range w.GetSources() {

@@ -121,7 +121,7 @@ func TestFrameBounds(t *testing.T) {
 	require.NoError(t, Check(&pb.Frame{Version: 7}, "a"), "a body of a later release is skipped")
 	p := good()
 	p.Name = string([]byte{0xff})
-	require.Error(t, CheckOwn(p, "a"), "not UTF-8")
+	require.Error(t, CheckOwn(p, "a", MaxRecordBytes), "not UTF-8")
 }
 
 // FuzzFrame: any frame from a node is refused or harmless, and accepted values fit our types.
