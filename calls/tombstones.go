@@ -9,7 +9,8 @@ import (
 )
 
 // Tombstones are the erasures of all projects that the deny list remembers. They have hashes in place of names, so a
-// node that has missed one looks up the names that it holds. The value is immutable, and equal while Raft's records are.
+// node that has missed one looks up the names that it holds. The value is immutable, and stays equal while
+// Raft's records do.
 type Tombstones struct {
 	list   *denyView
 	behind time.Duration // this machine's clock

@@ -82,7 +82,8 @@ func (l *Log) files() (names []string) {
 		all = []string{f.rotatedName(), f.name}
 	}
 	for _, name := range all {
-		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		info, err := os.Stat(name)
+		if err == nil && info.Mode().IsRegular() || err != nil && !errors.Is(err, fs.ErrNotExist) {
 			names = append(names, name)
 		}
 	}

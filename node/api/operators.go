@@ -56,9 +56,11 @@ var (
 	errNoOperator = httpapi.Coded(http.StatusNotFound, "no_operator", "no such operator", "GET /v1/operators and 'meridian operators list' show the operators")
 	errNoConsole  = httpapi.Coded(http.StatusConflict, "passkeys_off", "the mesh has no named operators", "set http.admin_token, and console.url or auth.passkeys.url, on all nodes")
 	errOtherKind  = httpapi.Coded(http.StatusConflict, "exists", "an operator with this ID exists, and signs in another way", "remove that operator first, or choose another ID")
-	errOtherRole  = httpapi.Coded(http.StatusConflict, "exists", "an operator with this ID has another role, which an invitation does not change",
+	errOtherRole  = httpapi.Coded(http.StatusConflict, "exists",
+		"an operator with this ID has another role, which an invitation does not change",
 		"for a namesake choose another ID; for the same person leave the role out, or change it first")
-	errRoleChanged = httpapi.Coded(http.StatusConflict, "changed", "somebody else has changed the operator's role meanwhile",
+	errRoleChanged = httpapi.Coded(http.StatusConflict, "changed",
+		"somebody else has changed the operator's role meanwhile",
 		"nothing was changed; look at the operator, and try again")
 	errLastAdmin = httpapi.Coded(http.StatusConflict, "last_administrator", "you are the last administrator who can sign in", "invite another administrator first, and let them sign in")
 )

@@ -113,7 +113,8 @@ func (a *API) listProjectRooms(w http.ResponseWriter, r *http.Request, id mesh.P
 	rooms := []projectRoom{}
 	var missing []mesh.Missing
 	for _, info := range all {
-		if owner := (mesh.Missing{Node: info.Owner, Problem: "no answer in time"}); info.Unanswered && !slices.Contains(missing, owner) {
+		owner := mesh.Missing{Node: info.Owner, Problem: "no answer in time"}
+		if info.Unanswered && !slices.Contains(missing, owner) {
 			missing = append(missing, owner)
 		}
 		rooms = append(rooms, projectRoom{
