@@ -39,6 +39,7 @@ func startRTMPMesh(t *testing.T, change func(*node.Config), regions ...mesh.Regi
 	t.Helper()
 	return startProjectMesh(t, func(c *node.Config) {
 		c.Ingress.RTMP = netip.AddrPortFrom(c.HTTP.Listen.Addr(), freePort(t))
+		c.Ingress.Networks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} // the machines of the network in memory
 		if change != nil {
 			change(c)
 		}

@@ -539,27 +539,30 @@ func TestCameraIsPulledAgain(t *testing.T) {
 
 func TestProjectPullsOnlyWhatTheOperatorAllows(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		allowed, other := newRTMPCamera(t), newRTMPCamera(t)
-		at := netip.MustParseAddr(strings.Split(allowed.url, "/")[2])
-		require.False(t, mesh.IsPublic(at))
-		n := startRTMPMesh(t, func(c *node.Config) { c.Ingress.Networks = []netip.Prefix{netip.PrefixFrom(at, 32)} }, "us-east")[0]
+		allowed, dead, other := newRTMPCamera(t), newRTMPCamera(t), newRTMPCamera(t)
+		var listed []netip.Prefix
+		for _, c := range []*rtmpCamera{allowed, dead} {
+			at := netip.MustParseAddr(strings.Split(c.url, "/")[2])
+			require.True(t, at.IsLoopback())
+			listed = append(listed, netip.PrefixFrom(at, 32))
+		}
+		n := startRTMPMesh(t, func(c *node.Config) { c.Ingress.Networks = listed }, "us-east")[0]
 		shop := n.newApplication(t, "shop")
 		pull := func(app application, c *rtmpCamera, who string) (*livekit.IngressInfo, error) {
 			return app.ingressClient(n).CreateIngress(t.Context(), &livekit.CreateIngressRequest{
 				InputType: livekit.IngressInput_URL_INPUT, Url: c.url, RoomName: "lobby", ParticipantIdentity: who, EnableTranscoding: new(false),
 			})
 		}
-		_, err := pull(shop, other, "a")
-		require.ErrorContains(t, err, "ingress.networks")
-		require.Zero(t, other.connections())
-		for app, c := range map[application]*rtmpCamera{shop: allowed, defaultApplication: other} {
-			info, err := pull(app, c, "a")
+		for _, app := range []application{shop, defaultApplication} {
+			_, err := pull(app, other, "a")
+			require.ErrorContains(t, err, "ingress.networks")
+			require.Zero(t, other.connections())
+			info, err := pull(app, allowed, "a")
 			require.NoError(t, err)
 			app.awaitIngress(t, n, info.IngressId, ingressPublishing, "")
 		}
 
 		t.Log("a URL that has never delivered is tried once")
-		dead := newRTMPCamera(t)
 		dead.switchOff()
 		info, err := pull(defaultApplication, dead, "b")
 		require.NoError(t, err)
