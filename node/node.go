@@ -346,6 +346,7 @@ func (n *Node) wireOperations() {
 		cfg: &n.cfg, registry: n.registry, gossip: n.gossip, ownership: n.ownership, admission: n.admission, calls: n.calls,
 		sessions: n.sessions, geo: n.geo, servers: &n.servers, finder: n.finder, health: n.health, proxies: &n.proxies, regions: &n.regions,
 		reloader: &n.reloader, configs: &n.configs, backups: n.schedule, timelines: &n.timelines, ingresses: n.ingresses, recordings: n.recordings,
+		webhooks: n.webhooks, audit: n.audit,
 	}
 }
 

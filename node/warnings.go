@@ -11,6 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/ingress"
+	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/node/backup"
 	"github.com/meridian-sfu/meridian/node/health"
@@ -18,6 +19,7 @@ import (
 	"github.com/meridian-sfu/meridian/node/internal/publicaddr"
 	"github.com/meridian-sfu/meridian/node/internal/registry"
 	"github.com/meridian-sfu/meridian/node/warnings"
+	"github.com/meridian-sfu/meridian/node/webhook"
 	"github.com/meridian-sfu/meridian/recording"
 )
 
@@ -42,6 +44,8 @@ type diagnostics struct {
 	timelines  *timelineStore
 	ingresses  *ingress.Service
 	recordings *recording.Service
+	webhooks   *webhook.Webhooks
+	audit      *audit.Log
 }
 
 // findWarnings returns the current problems that need an operator.
@@ -90,6 +94,12 @@ func (dg *diagnostics) findWarnings(now time.Time) (list []warnings.Warning) {
 	}
 	if text := dg.recordings.Problem(now); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Storage, Text: text})
+	}
+	for _, p := range dg.webhooks.Problems(now) {
+		list = append(list, warnings.Warning{About: warnings.Webhooks, Text: p.Text, Urgent: p.Urgent})
+	}
+	if text := dg.audit.Problem(); text != "" {
+		list = append(list, warnings.Warning{About: warnings.Audit, Text: text, Urgent: true})
 	}
 	if text := dg.geo.Problem(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Geo, Text: text})

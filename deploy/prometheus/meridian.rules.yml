@@ -115,6 +115,12 @@ groups:
         annotations:
           summary: "The TLS certificate of {{ $labels.instance }} for clients expires in less than a week and is not renewed, or there is none"
           runbook: docs/runbook/client-certificate.md
+      - alert: MeridianWebhooksDropped
+        expr: sum by (instance) (increase(meridian_webhook_dropped_total{reason!="no_receiver"}[1h])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has dropped webhook events that their receiver did not take"
+          runbook: docs/runbook/webhooks-dropped.md
       - alert: MeridianDrainStuck
         expr: meridian_node_draining * meridian_node_participants > 0
         for: 30m

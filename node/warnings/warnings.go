@@ -32,11 +32,13 @@ const (
 	Configuration     = "configuration"
 	Backup            = "backup"
 	Storage           = "recording_storage"
+	Webhooks          = "webhooks"
+	Audit             = "audit"
 )
 
 var subjects = []string{
 	MeshCertificate, ClientCertificate, Disk, Clock, Geo, Proxy, CallsDatabase, Health, Release, PublicAddress, Timelines, Projects, Raft,
-	Quorum, APIKeys, Configuration, Backup, Storage,
+	Quorum, APIKeys, Configuration, Backup, Storage, Webhooks, Audit,
 }
 
 const (
@@ -132,12 +134,14 @@ func (w *Warnings) update(list []Warning, now time.Time) {
 // Texts returns the warnings for people, urgent ones first.
 func (w *Warnings) Texts() []string { return w.texts(func(x Warning) string { return x.Text }) }
 
-// PublicTexts is Texts for anybody, who must not learn the ID of a project, or where backups are.
+// PublicTexts is Texts for anybody, who must not learn the ID of a project, or where backups and webhooks go.
 func (w *Warnings) PublicTexts() []string {
 	return w.texts(func(x Warning) string {
 		switch x.About {
 		case Backup:
 			return "the mesh has a problem with its backups: 'meridian status' shows it"
+		case Webhooks:
+			return "a webhook receiver does not take its events: 'meridian status' shows it"
 		case Projects:
 			return "this node has a problem with projects: 'meridian status' shows it"
 		}

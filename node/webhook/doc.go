@@ -31,7 +31,8 @@
 //
 // # Entry points
 //
-// [New], [Webhooks.Run], [Webhooks.Add], [Webhooks.Begin], [Webhooks.Safe], [Webhooks.Status], [Webhooks.Attempts]; [Webhooks.CheckRequestedBy] and [Webhooks.AddFor] for receivers that
+// [New], [Webhooks.Run], [Webhooks.Add], [Webhooks.Begin], [Webhooks.Safe], [Webhooks.Status], [Webhooks.Problems],
+// [Webhooks.Attempts]; [Webhooks.CheckRequestedBy] and [Webhooks.AddFor] for receivers that
 // requests name; [Webhooks.EraseIn]. [Deps] contains the functions of the node that the package uses.
 //
 // # Goroutines

@@ -93,6 +93,7 @@ type receiver struct {
 	problem  string // of the last failed attempt; empty after a success
 	warned   bool   // the log says that events wait
 	warnedAt time.Time
+	dropped  drops
 
 	taken      int       // events so far
 	rejectedAt time.Time // when the log last named a rejected event

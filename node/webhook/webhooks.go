@@ -247,6 +247,7 @@ func (w *Webhooks) remove(e *event) {
 func (w *Webhooks) drop(e *event, reason string) {
 	if e.home == w.self {
 		w.metrics.dropped.WithLabelValues(reason).Inc()
+		e.room.receiver.dropped.add(time.Now())
 		w.log.Warn("webhook event dropped", "reason", reason, "room", e.room.name, "event", e.name, "receiver", e.room.receiver.host)
 		defer w.dropWills(e)
 	}

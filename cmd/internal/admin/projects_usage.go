@@ -42,9 +42,6 @@ If a node has not stored its latest counts, the command prints what there is, an
 				return err
 			}
 			if asCSV {
-				for i := range u.Usage {
-					u.Usage[i].Name = visibleLines(u.Usage[i].Name)
-				}
 				err = u.WriteCSV(cmd.OutOrStdout())
 			} else {
 				err = o.print(cmd, &u, func(t *terminalText) { t.usage(&u) })

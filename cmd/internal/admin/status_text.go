@@ -119,7 +119,7 @@ func printWebhooks(out io.Writer, all []nodeWebhooks, now time.Time) error {
 		for _, h := range n.Webhooks {
 			configured++
 			rooms += len(h.Rooms)
-			p("%s\t%s\t%d\t%s\t%d\t%s\n", n.Node, projectCell(h.URL, h.Project), h.Waiting, ageText(h.Oldest, now), h.Copies, cmp.Or(h.Problem, "-"))
+			p("%s\t%s\t%d\t%s\t%d\t%s\n", n.Node, projectCell(h.URL, h.Project), h.Waiting, ageText(h.Oldest, now), h.Copies, visibleLines(cmp.Or(h.Problem, "-")))
 		}
 	}
 	if configured == 0 {
@@ -132,7 +132,7 @@ func printWebhooks(out io.Writer, all []nodeWebhooks, now time.Time) error {
 	for _, n := range all {
 		for _, h := range n.Webhooks {
 			for _, r := range h.Rooms {
-				p("%s\t%s\t%s\t%d\t%s\t%s\t%s\n", projectCell(r.Room, h.Project), n.Node, quoteName(h.URL), r.Waiting, ageText(r.Since, now), r.Next, cmp.Or(r.Problem, "-"))
+				p("%s\t%s\t%s\t%d\t%s\t%s\t%s\n", projectCell(r.Room, h.Project), n.Node, quoteName(h.URL), r.Waiting, ageText(r.Since, now), r.Next, visibleLines(cmp.Or(r.Problem, "-")))
 			}
 		}
 	}
