@@ -56,7 +56,7 @@ http:                        # for clients, applications and scrapers
   open_status: false         # anyone may read /v1/status and /debug; for development
   open_tokens: false         # anyone may get an access token from /v1/edge; for development
   allow_fake_address: false  # a caller may choose its own address (client_ip); for development
-  metrics: true              # serve /metrics for Prometheus
+  metrics: true              # serve /metrics: to private addresses, and to others with admin_token
 
 dns:                         # the mesh's own DNS server: one name that resolves to the edges nearest to each client
   listen: ""                 # such as 203.0.113.10:53, UDP and TCP, on the nodes that the parent zone delegates to; empty: off

@@ -156,6 +156,7 @@ func TestMetricsExist(t *testing.T) {
 	config = regexp.MustCompile(`targets: \[.*\]`).ReplaceAllString(config, "targets: ["+strings.Join(nodes, ", ")+"]")
 	require.NotContains(t, config, "example.org")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "admin-token"), []byte("not needed by meridian dev"), 0o600))
 	ruleText, err := os.ReadFile("prometheus/meridian.rules.yml")
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "meridian.rules.yml"), ruleText, 0o600))

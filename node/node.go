@@ -274,6 +274,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 	ac.Keys, ac.TrustedProxies, ac.AdminToken = n.cfg.Keys, n.cfg.HTTP.TrustedProxies, n.cfg.HTTP.AdminToken
 	ac.AllowFakeAddress, ac.OpenStatus, ac.ServeMetrics = n.cfg.HTTP.AllowFakeAddress, n.cfg.HTTP.OpenStatus, n.cfg.HTTP.Metrics
 	ac.AnyoneRecords, ac.AllowShortSecrets = n.cfg.Media.Recording.Anyone, n.cfg.AllowShortSecrets
+	ac.BehindProxy = n.cfg.HTTP.behindProxy()
 	if n.cfg.HTTP.OpenTokens {
 		ac.TokenPolicy = api.TokensOpen
 	}

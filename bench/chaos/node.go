@@ -108,7 +108,7 @@ func (n *node) request(ctx context.Context, method, path, bearer, body string, i
 // metric returns the value of a metric without labels.
 func (n *node) metric(ctx context.Context, name string) (float64, error) {
 	var text string
-	if err := n.request(ctx, http.MethodGet, "/metrics", "", "", &text); err != nil {
+	if err := n.request(ctx, http.MethodGet, "/metrics", n.run.Secret, "", &text); err != nil {
 		return 0, err
 	}
 	return apiclient.Metrics(text).Sum(name)

@@ -20,6 +20,7 @@ import (
 type Config struct {
 	URLs        []string      // HTTP addresses of the nodes, used in turn; required
 	Key, Secret string        // API key and secret
+	AdminToken  string        // for the metrics of nodes at public addresses; may be empty
 	Rooms       int           // number of rooms; default 2000
 	AtOnce      int           // concurrent requests; default 16
 	Idle        time.Duration // how long to measure the nodes' processor time, both without and with the rooms; default 10 s
@@ -71,7 +72,7 @@ func Run(ctx context.Context, c Config) (res Result, err error) {
 	if err != nil {
 		return res, err
 	}
-	api := &client{urls: c.URLs, token: jwt}
+	api := &client{urls: c.URLs, token: jwt, adminToken: c.AdminToken}
 	res.Rooms = c.Rooms
 	if res.CPUWithout, err = api.cpu(ctx, c.Idle); err != nil {
 		return res, err
@@ -122,8 +123,9 @@ func Run(ctx context.Context, c Config) (res Result, err error) {
 
 // client sends requests to the nodes in turn.
 type client struct {
-	urls  []string
-	token string
+	urls       []string
+	token      string
+	adminToken string
 }
 
 func (a *client) call(ctx context.Context, i int, method string, request, answer any) error {
@@ -177,8 +179,9 @@ func (a *client) cpu(ctx context.Context, during time.Duration) (float64, error)
 
 func (a *client) cpuSeconds(ctx context.Context) (sum float64) {
 	for _, url := range a.urls {
-		metrics, _ := apiclient.Scrape(ctx, strings.TrimSuffix(url, "/")+"/metrics") // a server without metrics counts as 0
-		seconds, _ := metrics.Sum("process_cpu_seconds_total")
+		var text string // A server without metrics counts as 0.
+		_ = apiclient.Client{Base: strings.TrimSuffix(url, "/"), Token: a.adminToken}.Get(ctx, "/metrics", &text)
+		seconds, _ := apiclient.Metrics(text).Sum("process_cpu_seconds_total")
 		sum += seconds
 	}
 	return sum

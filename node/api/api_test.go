@@ -179,7 +179,9 @@ func TestPathsCanBeMounted(t *testing.T) {
 	}
 	for _, target := range []string{"/healthz", "/readyz", "/v1/edges", "/metrics"} {
 		w := httptest.NewRecorder()
-		mux.ServeHTTP(w, httptest.NewRequest("GET", target, nil))
+		r := httptest.NewRequest("GET", target, nil)
+		r.RemoteAddr = "10.0.0.9:4242"
+		mux.ServeHTTP(w, r)
 		require.Equal(t, http.StatusOK, w.Code, target)
 	}
 }
@@ -214,7 +216,7 @@ func TestMetrics(t *testing.T) {
 	a, _ := newTestAPI(t, newStub(), nil)
 	ask(a, "GET", "/v1/edges", "")
 	ask(a, "GET", "/v1/status", "")
-	got := ask(a, "GET", "/metrics", "")
+	got := askAsAdmin(a, "/metrics")
 	require.Equal(t, http.StatusOK, got.status)
 	require.Contains(t, got.body, `meridian_api_requests_total{class="2xx",route="edges"} 1`)
 	require.Contains(t, got.body, `meridian_api_requests_total{class="4xx",route="status"} 1`)
@@ -230,7 +232,10 @@ func TestOnlyTheOperatorSeesTheReceiversOfProjects(t *testing.T) {
 	reg.MustRegister(waiting)
 	waiting.WithLabelValues("app.example.org")
 	waiting.WithLabelValues("shop/shop.example.org")
-	public := ask(a, "GET", "/metrics", "").body
+	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/metrics", nil)
+	r.RemoteAddr = "10.0.0.9:4242"
+	a.Handler().ServeHTTP(w, r)
+	public := w.Body.String()
 	require.Contains(t, public, "app.example.org")
 	require.NotContains(t, public, "shop")
 	require.Contains(t, ask(a, "GET", "/metrics", "", "Authorization", "Bearer "+adminToken).body, "shop.example.org")

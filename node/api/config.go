@@ -35,6 +35,8 @@ type Config struct {
 	TokenPolicy TokenPolicy
 	// TrustedProxies are the proxies whose X-Forwarded-For header is trusted. Default: none.
 	TrustedProxies []netip.Prefix
+	// BehindProxy says that clients reach the node through a proxy, which need not be trusted or send any header.
+	BehindProxy bool
 	// AllowFakeAddress lets clients choose the address by which they are located: client_ip= or X-Meridian-Client-IP. For development.
 	AllowFakeAddress bool
 	// OpenStatus serves /v1/status, /v1/mesh and /debug to anyone, and together with TokensOpen also the sessions of the default project. For development.

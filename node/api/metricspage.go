@@ -9,11 +9,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
-// metricsPage serves /metrics. Anybody may read it, so only who may read the status gets the series that name a project besides the default one.
+// metricsPage serves /metrics to whoever may read the status. The machine and its private networks need no token, but
+// then lack the series that name a project besides the default one.
 func (a *API) metricsPage() http.HandlerFunc {
 	options := promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError}
 	whole := promhttp.HandlerFor(a.deps.Gatherer, options)
@@ -25,10 +27,13 @@ func (a *API) metricsPage() http.HandlerFunc {
 		}), err
 	}), options)
 	return func(w http.ResponseWriter, r *http.Request) {
-		if a.MayReadStatus(r) {
+		switch {
+		case a.MayReadStatus(r):
 			whole.ServeHTTP(w, r)
-		} else {
+		case a.cfg.fromInside(r):
 			public.ServeHTTP(w, r)
+		default:
+			httpapi.JSON.Write(w, a.errStranger())
 		}
 	}
 }

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -26,6 +27,7 @@ the rooms at the end.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
+			cfg.AdminToken = os.Getenv("MERIDIAN_ADMIN_TOKEN")
 			if len(cfg.URLs) == 0 {
 				mesh, err := devmesh.Start(ctx, cmd.ErrOrStderr(), []string{cli.Executable()}, regions, port)
 				if err != nil {
@@ -49,7 +51,7 @@ the rooms at the end.`,
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringSliceVar(&cfg.URLs, "url", nil, "HTTP addresses of running nodes")
+	fl.StringSliceVar(&cfg.URLs, "url", nil, "HTTP addresses of running nodes; the CPU of public ones needs MERIDIAN_ADMIN_TOKEN")
 	fl.StringVar(&cfg.Key, "key", cfg.Key, "API key")
 	fl.StringVar(&cfg.Secret, "secret", cfg.Secret, "API secret")
 	fl.IntVar(&cfg.Rooms, "rooms", cfg.Rooms, "number of rooms")

@@ -76,7 +76,7 @@ var keys = slices.Concat(
 	group(Unneeded, "the node stores no data blobs for participants", `limit.max_data_blob_key_length limit.max_data_blobs_size`),
 	group(Unneeded, "the node blocks no receiver of webhooks", `webhook.allowed_cidrs*`),
 
-	group(Unhonoured, "the node has no port for metrics, and serves none: MERIDIAN_HTTP_METRICS=true serves them to anyone at /metrics of the main port",
+	group(Unhonoured, "the node has no port for metrics, and serves none: MERIDIAN_HTTP_METRICS=true serves them to private addresses at /metrics of the main port",
 		`prometheus_port prometheus.port prometheus.username prometheus.password`),
 	group(Unhonoured, "the node has no port for debugging: MERIDIAN_HTTP_ADMIN_TOKEN opens /debug at the main port", `debug_handler* debug_handler_port*`),
 	group(Unhonoured, "the node has no port for TURN over TLS: it relays on its main port once it does TLS itself (http.tls.mode)",

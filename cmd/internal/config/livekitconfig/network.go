@@ -37,7 +37,7 @@ func (t *translator) network(port int, dev, public bool) {
 	t.out.set("http.listen", netip.AddrPortFrom(bind, uint16(port)).String(), "")
 	t.out.set("http.url", "ws://"+netip.AddrPortFrom(host, uint16(port)).String(), "before you add a node: the URL of your clients, such as wss://call.example.org")
 	t.out.set("http.tls.mode", "plain", "a proxy in front does TLS")
-	t.out.set("http.metrics", false, "true serves /metrics to anyone who reaches http.listen")
+	t.out.set("http.metrics", false, "true serves /metrics at http.listen, without a token to private addresses")
 
 	t.out.set("media.udp_port", mediaPort, "the one port for all clients")
 	t.out.set("media.tcp_port", t.port("rtc.tcp_port", 7881), "")
