@@ -8,7 +8,8 @@ import { Device } from './users.mjs'
 describe('the lists of a user', () => {
   let mesh, browser, failed
   before(async () => {
-    ;[mesh, browser] = await Promise.all([startMesh('lists-mesh', ['--regions', 'us-east', '--delay', '']), openBrowser()])
+    const oneNode = ['--regions', 'us-east', '--delay', '']
+    ;[mesh, browser] = await Promise.all([startMesh('lists-mesh', oneNode), openBrowser()])
   })
   afterEach(() => browser.clear(failed))
   after(() => Promise.all([browser?.close(), mesh?.stop()]))

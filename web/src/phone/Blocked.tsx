@@ -1,5 +1,5 @@
 // The people whom the user has blocked, and the form that blocks one by name or ID.
-import { type FormEvent, useState } from 'react'
+import { type FormEvent, useEffect, useRef, useState } from 'react'
 import { t } from '../i18n'
 import { knownPeople, type Person, whoIs } from './members'
 import type { Phone, PhoneState } from './phone'
@@ -8,11 +8,16 @@ export function Blocked({ phone, state }: { phone: Phone; state: PhoneState }) {
   const [typed, setTyped] = useState('')
   /** Those whom the text may mean, if it does not name exactly one person. */
   const [unsure, setUnsure] = useState<{ text: string; people: Person[] }>()
-  const known = knownPeople(state)
+  /** Those who were blocked here. The app may know their names from nowhere else. */
+  const [named, setNamed] = useState<Person[]>([])
+  const note = useRef<HTMLParagraphElement>(null)
+  useEffect(() => void (unsure && note.current?.scrollIntoView({ block: 'center' })), [unsure])
+  const known = [...knownPeople(state), ...named]
   const text = typed.trim()
   const offered = unsure?.text === text ? unsure.people : undefined
-  const block = async (user: string) => {
-    if (!(await phone.block(user))) return
+  const block = async (person: Person) => {
+    if (!(await phone.block(person.user))) return
+    setNamed((all) => [...all, person])
     setTyped((now) => (now === typed ? '' : now))
     setUnsure(undefined)
   }
@@ -21,8 +26,8 @@ export function Blocked({ phone, state }: { phone: Phone; state: PhoneState }) {
     if (!text) return
     void phone.attempt(async () => {
       const found = await phone.findPeople(text)
-      const meant = whoIs(text, [...known, ...found])
-      if (meant.length === 1) await block(meant[0]!.user)
+      const meant = whoIs(text, [...knownPeople(state), ...found])
+      if (meant.length === 1) await block(meant[0]!)
       else setUnsure({ text, people: meant[0] ? meant : found })
     })
   }
@@ -53,7 +58,7 @@ export function Blocked({ phone, state }: { phone: Phone; state: PhoneState }) {
         </label>
         <button type="submit" className="button">{t('Block')}</button>
       </form>
-      <p className="search-note" role="status">
+      <p ref={note} className="search-note" role="status">
         {offered && (offered[0] ? t('Whom do you mean?') : t('Nobody with this name was found.'))}
       </p>
       {offered?.[0] && (
@@ -62,14 +67,14 @@ export function Blocked({ phone, state }: { phone: Phone; state: PhoneState }) {
             <li key={user} className="row">
               <span className="row-text"><strong><bdi>{name}</bdi></strong><small><bdi>{user}</bdi></small></span>
               <button type="button" className="button small caution" aria-label={t('Block {name}', { name })}
-                onClick={() => void block(user)}>{t('Block')}</button>
+                onClick={() => void block({ user, name })}>{t('Block')}</button>
             </li>
           ))}
         </ul>
       )}
       {/* The mesh does not tell whether a stranger's ID exists, and a stranger can still be blocked before a call. */}
       {offered && !offered.some((p) => p.user === text) && (
-        <button type="button" className="button quiet by-id" onClick={() => void block(text)}>
+        <button type="button" className="button quiet by-id" onClick={() => void block({ user: text, name: text })}>
           {t('Block the ID “{id}”, whether or not somebody has it', { id: text })}
         </button>
       )}

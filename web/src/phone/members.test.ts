@@ -12,12 +12,17 @@ const listing = (...members: Member[]) => new Map(members.map((m) => [m.user, m]
 afterEach(() => void vi.unstubAllGlobals())
 
 describe('whom a text names', () => {
-  const members = listing({ user: 'kim-1', name: 'Alex Kim' }, { user: 'kim-2', name: 'ALEX KIM' }, { user: 'bob', name: 'Bob' })
-  const invitations = [{ user: 'ada', name: 'Ada' }, { user: 'u7', name: 'Zoë Ng' }, { user: 'g', name: 'Gil', guest: true }, { user: '' }]
+  const members = listing(
+    { user: 'kim-1', name: 'Alex Kim' }, { user: 'kim-2', name: 'ALEX KIM' }, { user: 'bob', name: 'Bob' },
+  )
+  const invitations = [
+    { user: 'ada', name: 'Ada' }, { user: 'u7', name: 'Zoë Ng' }, { user: 'g', name: 'Gil', guest: true }, { user: '' },
+  ]
   const people = knownPeople({ me, presence: {}, members, history: [{ invitations }] as Call[] })
 
   it.each([
-    ['zoe  NG', ['u7']], ['u7', ['u7']], ['Bob', ['bob']], ['Alex Kim', ['kim-1', 'kim-2']], ['Alex', []], ['Ada', []], ['Gil', []],
+    ['zoe  NG', ['u7']], ['u7', ['u7']], ['Bob', ['bob']], ['Alex Kim', ['kim-1', 'kim-2']],
+    ['Alex', []], ['Ada', []], ['Gil', []],
   ])('%s: %j', (text, users) => {
     expect(whoIs(text, people).map((p) => p.user)).toEqual(users)
   })

@@ -19,7 +19,7 @@ export function profileOf({ me, presence, members }: Omit<Known, 'history'>, use
   return { user, name: name || user, photo, keys_changed_at }
 }
 
-/** Returns the contacts, the members and the users of the loaded calls. Somebody may come twice, first by the newest name. */
+/** Returns the contacts, the members and the users of the loaded calls. Somebody may come twice. */
 export function knownPeople(s: Known): Person[] {
   const met = (s.history ?? []).flatMap((call) => call.invitations).filter((i) => i.user && !i.guest)
   return [

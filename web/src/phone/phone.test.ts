@@ -62,7 +62,8 @@ describe('the phone', () => {
     changes = []
     calls = []
     vi.stubGlobal('fetch', async (url: string, { method, body }: RequestInit) => {
-      if (method === 'PUT') return Response.json(await new Promise((answer) => changes.push({ body: JSON.parse(body as string), answer })))
+      const change = (answer: (user: User) => void) => void changes.push({ body: JSON.parse(body as string), answer })
+      if (method === 'PUT') return Response.json(await new Promise(change))
       const failing = Object.keys(failures).find((end) => url.endsWith(end) && failures[end]!-- > 0)
       if (failing) return Response.json({ code: 'database_away', error: 'away' }, { status: 503 })
       if (url.endsWith('v1/calls')) return Response.json({ calls, next: 'older' })

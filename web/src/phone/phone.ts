@@ -326,7 +326,8 @@ export class Phone {
   /** Users who have left a list may have been erased. The mesh then has their calls without them. */
   private reloadCallsOf(users: string[]): void {
     const { history } = this.state
-    const first = history?.findIndex((c) => c.state === 'ended' && c.invitations.some((i) => users.includes(i.user))) ?? -1
+    const isTheirs = (c: Call) => c.state === 'ended' && c.invitations.some((i) => users.includes(i.user))
+    const first = history?.findIndex(isTheirs) ?? -1
     if (first < 0) return
     this.set({ history: history!.slice(0, first), older: undefined })
     void this.load('history')
