@@ -228,7 +228,8 @@ var errOldLists = &Refusal{
 }
 
 func errListFull(list string, most int) *Refusal {
-	return &Refusal{http.StatusBadRequest, "invalid", fmt.Sprintf("%s would have more than %d users", list, most), "remove some first"}
+	text := fmt.Sprintf("%s would have more than %d users", list, most)
+	return &Refusal{http.StatusBadRequest, "invalid", text, "remove some first"}
 }
 
 // awaitChanges waits until the homes of users have passed their settings on, so that the next ring need not read them.
@@ -262,7 +263,7 @@ func (ut *userTable) announce(users []user.User, wanted string) (u *user.User) {
 
 // visit returns the update that a request of a user implies: the user exists, and has the name in the token.
 func (who Who) visit() *store.Update {
-	up := &store.Update{User: who.User, Seen: !who.Backend, Issued: who.Issued}
+	up := &store.Update{User: who.User, Seen: !who.Backend, Issued: who.Issued, Token: who.Token}
 	if who.Name != "" {
 		up.Change.Name = &who.Name
 	}

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/meridian-sfu/meridian/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/calls/store"
@@ -66,7 +65,8 @@ func (s *Service) checkErasure(ctx context.Context, who Who) (known bool, _ erro
 	if t == nil || t.Exists || t.Retired { // A host of release 0.4 cannot tell.
 		return true, nil
 	}
-	if len(t.Named) == 0 {
+	// Release 0.4 has retired no IDs, so only the tombstone tells that one of its erasures is repeated.
+	if len(t.Named) == 0 || s.db.deny.view().entry(s.keyOf(who.User)).Erased != 0 {
 		return false, nil
 	}
 	if known, err = s.HasSessions(ctx, who.User); known || err != nil {
@@ -119,12 +119,6 @@ func (s *Service) delist(ctx context.Context, d store.Delisting, receipt *Erasur
 	return cmp.Or(s.policy.commitEntries(ctx, origin, entries), failed)
 }
 
-// ErasedSince reports whether a user was erased after a token was issued, or within its second. It does not block.
-func (s *Service) ErasedSince(id string, issued time.Time) bool {
-	erased := s.db.deny.view().entry(s.keyOf(id)).Erased
-	return erased != 0 && !issued.IsZero() && issued.UnixMilli() <= erased
-}
-
 // FreshID returns the ID for a newcomer whose name gives the ID base. That is base, unless it is retired or only left
 // in somebody's lists: then it gets a number. The result may be the ID of a user who exists.
 func (s *Service) FreshID(ctx context.Context, base string) (string, error) {
@@ -137,5 +131,5 @@ func (s *Service) FreshID(ctx context.Context, base string) (string, error) {
 			return id, nil
 		}
 	}
-	return "", &Refusal{http.StatusConflict, "exists", "too many former users had this name", "name the user: choose an ID"}
+	return "", &Refusal{http.StatusConflict, "exists", "too many former users had this name", "choose an ID"}
 }

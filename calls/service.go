@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/calls/push"
+	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
@@ -61,6 +62,8 @@ type Who struct {
 
 	Issued time.Time // of the user's token; zero if it does not say
 	SignIn string    // with a passkey, from which the token comes; may be empty
+
+	Token user.TokenID // empty for a backend, and for a sign-in with a passkey
 }
 
 // New creates the service of the default project, which has those of the others. It writes nothing to the disk, and does not open the database.

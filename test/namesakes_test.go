@@ -30,11 +30,13 @@ func TestNamesakeOfAnErasedMemberIsAStranger(t *testing.T) {
 		for name, id := range map[string]string{"Carol": "carol-2", "Erik": "erik-2"} {
 			newcomer := member(name)
 			require.Equal(t, id, newcomer.User)
-			require.Contains(t, succeeds[string](t, eu, newcomer.Token, "GET", "/v1/presence?of=bob", nil), `"status":"unknown"`)
+			require.Contains(t, succeeds[string](t, eu, newcomer.Token, "GET", "/v1/presence?of=bob", nil),
+				`"status":"unknown"`)
 			_, refusal := eu.ask(t, testAdminToken, "POST", invitations, `{"name":"`+name+`"}`)
 			require.Contains(t, refusal, id)
 		}
-		require.Equal(t, "no_account", us.refusalCode(t, testAdminToken, "POST", invitations, `{"name":"Carol","replace":true}`))
+		require.Equal(t, "no_account",
+			us.refusalCode(t, testAdminToken, "POST", invitations, `{"name":"Carol","replace":true}`))
 	})
 }
 
@@ -45,13 +47,18 @@ func TestSecondInvitationOfANameIsRefused(t *testing.T) {
 		us, eu := nodes[0], nodes[1]
 		us.inviteMember(t, "default", `{"name":"Bob"}`, "phone")
 		first := succeeds[account.Link](t, us, testAdminToken, "POST", invitations, `{"name":"Alex Kim"}`)
-		for _, namesake := range []string{`{"name":"ALEX KIM"}`, `{"name":"Alex Kim"}`, `{"name":"Alex Lee","user":"alex-kim"}`} {
+		for _, namesake := range []string{
+			`{"name":"ALEX KIM"}`, `{"name":"Alex Kim"}`, `{"name":"Alex Lee","user":"alex-kim"}`,
+		} {
 			require.Equal(t, "exists", eu.refusalCode(t, testAdminToken, "POST", invitations, namesake), namesake)
 		}
 		require.Equal(t, "alex-kim", eu.takeInvitation(t, first, "default", "phone").User)
 
-		for _, again := range []string{`{"name":"Zoë"}`, `{"name":"Zoë","user":"zoë"}`, `{"name":"Zoë","replace":true}`} {
-			require.Equal(t, account.KindNew, succeeds[account.Link](t, eu, testAdminToken, "POST", invitations, again).Kind)
+		for _, again := range []string{
+			`{"name":"Zoë"}`, `{"name":"Zoë","user":"zoë"}`, `{"name":"Zoë","replace":true}`,
+		} {
+			require.Equal(t, account.KindNew,
+				succeeds[account.Link](t, eu, testAdminToken, "POST", invitations, again).Kind)
 		}
 	})
 }

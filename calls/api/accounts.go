@@ -63,8 +63,8 @@ func (a *API) inviteUser(r *request, who *account.Invitee) (*account.Link, error
 			return nil, err
 		}
 		if has != nil && fresh != who.User { // The name does not lead to this account, so the refusal has to.
-			return nil, httpapi.Coded(http.StatusConflict, "exists", fmt.Sprintf("somebody of this name has the ID %q", fresh),
-				errUserTaken.Hint)
+			return nil, httpapi.Coded(http.StatusConflict, "exists",
+				fmt.Sprintf("somebody of this name has the ID %q", fresh), errUserTaken.Hint)
 		}
 		who.User = fresh
 		if _, _, err := r.calls.Profile(r.Context(), who.User); err == nil && has == nil {

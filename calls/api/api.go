@@ -124,7 +124,8 @@ type request struct {
 	w     http.ResponseWriter
 	id    auth.Identity
 	who   calls.Who
-	admin string // the actor, if the request has the admin token or is a named operator's
+	token user.TokenID // empty for a backend, and for a sign-in with a passkey
+	admin string       // the actor, if the request has the admin token or is a named operator's
 
 	project mesh.Project
 	calls   *calls.Service // the project's service; nil until the project is known
@@ -236,7 +237,8 @@ func (a *API) serve(w http.ResponseWriter, hr *http.Request, rt route) {
 		body, err = rt.handle(r)
 	}
 	switch {
-	case errors.Is(err, account.ErrSignedOut) && rt.status == http.StatusSwitchingProtocols:
+	case (errors.Is(err, account.ErrSignedOut) || errors.Is(err, errDeviceOut)) &&
+		rt.status == http.StatusSwitchingProtocols:
 		refuseSignedOut(r)
 	case err != nil:
 		httpapi.CodedJSON.Write(w, httpError(err))
@@ -288,6 +290,9 @@ func (a *API) admit(r *request, needs access) (err error) {
 	if err := a.enter(r, r.id.Project); err != nil {
 		return err
 	}
+	if !r.id.Backend && r.id.SignIn == "" {
+		r.token = user.IDOfToken(raw, r.id.Expires)
+	}
 	if err := a.checkSignIn(r); err != nil {
 		return err
 	}
@@ -303,6 +308,7 @@ func (r *request) chooseUser(needs access) error {
 		return errOperatorsOnly
 	}
 	r.who = calls.Who{User: r.id.User, Name: r.id.Name, Backend: r.id.Backend, Issued: r.id.Issued, SignIn: r.id.SignIn}
+	r.who.Token = r.token
 	named := r.URL.Query().Get("user")
 	switch {
 	case !r.id.Backend && (needs == operators || needs == managers || named != "" && named != r.id.User):

@@ -54,7 +54,8 @@ type socket struct {
 	calls        *calls.Service
 	user, device string
 	signer       signer
-	key, secret  string // API key that signed the device's token; empty for a guest, and for a token of an identity provider
+	key, secret  string       // API key that signed the device's token; empty for a guest, and for a token of an identity provider
+	token        user.TokenID // may be empty
 	edge         destination
 	expires      time.Time
 
@@ -80,7 +81,7 @@ func (a *API) inbox(r *request) (any, error) {
 		return nil, calls.Invalid(err)
 	}
 	s := &socket{api: a, calls: r.calls, user: r.who.User, device: strings.Clone(device), signer: r.signer(), edge: edge, expires: r.id.Expires}
-	if r.id.GuestOf == "" { // A guest is in a call already, and cannot get another token.
+	if s.token = r.token; r.id.GuestOf == "" { // A guest is in a call already, and cannot get another token.
 		s.key, s.secret = r.id.Key, a.Keys()[r.id.Key]
 	}
 	if s.inbox, err = a.connect(r, s.device); errors.Is(err, calls.ErrSignedOut) {
@@ -129,7 +130,7 @@ func (s *socket) start() {
 func (s *socket) flush() {
 	for n := s.wakeUps.Load(); n > 0; n = s.wakeUps.Add(-n) {
 		messages, err := s.inbox.Take()
-		if err == nil && s.withdrawn() { // A ring has a fresh token for its room.
+		if err == nil && (s.withdrawn() || s.tokenEnded()) { // A ring has a fresh token for its room.
 			err = errNoKey
 		}
 		for _, m := range messages {
@@ -160,6 +161,8 @@ func (s *socket) close(why error) {
 		code, reason = closeExpired, "the token has expired: connect with a new one"
 	case s.withdrawn():
 		code, reason = closeExpired, "the token's API key was withdrawn: connect with a new token"
+	case s.tokenEnded():
+		code, reason = closeExpired, "a device that used the token was signed out: connect with a new one"
 	}
 	_ = s.conn.Close(code, reason) // the device may be gone
 }
@@ -169,10 +172,12 @@ func (s *socket) withdrawn() bool {
 	return s.signer.signIn != "" && s.api.siteOf(s.signer.project).URL == "" || s.key != "" && (s.secret == "" || s.api.Keys()[s.key] != s.secret)
 }
 
+func (s *socket) tokenEnded() bool { return s.token != "" && s.calls.TokenEnded(s.user, s.token) }
+
 // ping checks that the device is still there, and its token still valid.
 func (s *socket) ping() {
 	left := time.Until(s.expires)
-	if left <= 0 || s.withdrawn() || s.inbox.Err() != nil {
+	if left <= 0 || s.withdrawn() || s.tokenEnded() || s.inbox.Err() != nil {
 		s.inbox.Close()
 		return
 	}

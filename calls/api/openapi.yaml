@@ -344,7 +344,7 @@ paths:
       summary: The WebSocket of a device
       description: >-
         The node sends `InboxMessage`, the device `DeviceMessage`. Events that the device has not acknowledged are sent again when it connects to any
-        node, with the same `id`. Close codes: 4401 the token has expired or its project's key was withdrawn, 4403 the device was signed out or a guest's call is over, 4410 the user was erased; after any other, connect again.
+        node, with the same `id`. Close codes: 4401 the token has expired, has ended with another device, or its project's key was withdrawn, 4403 the device was signed out or a guest's call is over, 4410 the user was erased; after any other, connect again.
       parameters:
         - { name: device, in: query, required: true, description: The same for the life of the installation., schema: { $ref: '#/components/schemas/ID' } }
         - { name: access_token, in: query, description: For clients that cannot set a header., schema: { type: string } }

@@ -137,10 +137,10 @@ func (a *API) refresh(r *request) (any, error) {
 	return tokens, err
 }
 
-// checkSignIn refuses the token of a sign-in that has ended, or of a user who was erased.
+// checkSignIn refuses the token of a sign-in that has ended, and any other user's token that has.
 func (a *API) checkSignIn(r *request) error {
 	if r.id.SignIn == "" {
-		return r.checkErased()
+		return r.checkEnded()
 	}
 	realm, err := a.realm(r)
 	if err != nil {

@@ -34,7 +34,7 @@ type userBody struct {
 
 func describeUser(u *user.User) userBody {
 	body := userBody{ID: u.ID, Name: u.Name, Settings: u.Settings, Version: u.Version}
-	body.Devices = make([]deviceBody, len(u.Devices))
+	body.Devices, body.EndedTokens = make([]deviceBody, len(u.Devices)), nil
 	for i, d := range u.Devices {
 		if body.Devices[i].ID = d.ID; d.Push != nil {
 			body.Devices[i].Service = d.Push.Service
@@ -64,6 +64,7 @@ func (a *API) update(r *request, up store.Update, where string) (*user.User, err
 		return nil, calls.Invalid(err)
 	}
 	up.User, up.Seen, up.Issued, up.Where = r.who.User, !r.who.Backend, r.who.Issued, cmp.Or(where, r.Pattern)
+	up.Token = r.who.Token
 	if r.who.Name != "" && up.Change.Name == nil {
 		up.Change.Name = &r.who.Name
 	}
@@ -181,27 +182,6 @@ func (a *API) putPresence(r *request) (any, error) {
 	}
 	own, _, err := r.calls.Presence(r.context(), r.who, []string{})
 	return own, err
-}
-
-var errErased = httpapi.Coded(http.StatusUnauthorized, "unauthorized", "the token's user was erased after it was issued",
-	"sign in again: a new token makes a new user")
-
-// checkErased refuses a token from before its user's erasure, which would make the user again, or act for the next one
-// with that ID. It may only repeat the erasure, as long as there is no such user.
-func (r *request) checkErased() error {
-	if r.id.Backend || !r.calls.ErasedSince(r.id.User, r.id.Issued) {
-		return nil
-	}
-	if r.Pattern != "DELETE /v1/users/{id}" {
-		return errErased
-	}
-	switch _, _, err := r.calls.Profile(r.Context(), r.id.User); {
-	case err == nil:
-		return errErased
-	case httpError(err).Code != "no_user":
-		return err
-	}
-	return nil
 }
 
 func (a *API) erase(r *request) (any, error) {

@@ -39,7 +39,8 @@ func (sc scope) erase(ctx context.Context, id string, out *Response) error {
 		err := sc.do(ctx, sqldb.KindSweep, "", func(s *session) (err error) {
 			count = before // an earlier attempt may have counted
 			var traces []string
-			s.Texts(&traces, `SELECT id FROM users WHERE id = ? UNION ALL SELECT user_id FROM call_users WHERE user_id = ? LIMIT 1`,
+			s.Texts(&traces, `SELECT id FROM users WHERE id = ?
+			UNION ALL SELECT user_id FROM call_users WHERE user_id = ? LIMIT 1`,
 				s.Stored(id), s.Stored(id))
 			eraseLegs := s.EraseLegs(id)
 			if more, err = s.eraseFromCalls(id, &count); err != nil {
@@ -65,7 +66,8 @@ func (s *session) eraseFromCalls(id string, count *Erased) (more bool, err error
 	var found Response
 	// The rows are locked before they are read, or the erasure of another of their users would write this one back.
 	s.Exec(`UPDATE calls SET revision = revision WHERE id IN
-		(SELECT call_id FROM call_users WHERE user_id = ? ORDER BY call_id DESC LIMIT ?)`, s.Stored(id), sqldb.RowsPerTransaction)
+		(SELECT call_id FROM call_users WHERE user_id = ? ORDER BY call_id DESC LIMIT ?)`,
+		s.Stored(id), sqldb.RowsPerTransaction)
 	s.calls(&Query{User: id, Limit: sqldb.RowsPerTransaction}, &found)
 	if err := s.Send(); err != nil {
 		return false, err

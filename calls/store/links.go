@@ -135,12 +135,13 @@ func (s *session) changeLink(id, owner string, r *LinkRules) {
 	}
 }
 
-// editHosts is changeLink for rules with EditHosts. It writes no other host, whom an erasure may have removed meanwhile.
+// editHosts is changeLink for rules with EditHosts. It writes no other host, whom an erasure may have removed.
 func (s *session) editHosts(id, owner string, r *LinkRules, out *Response) error {
 	var owned int
 	var hosts []string
 	link := s.Stored(id)
-	s.Count(&owned, `UPDATE links SET admission = admission WHERE id = ? AND user_id = ?`, link, s.Stored(owner)) // locks it
+	s.Count(&owned, `UPDATE links SET admission = admission WHERE id = ? AND user_id = ?`,
+		link, s.Stored(owner)) // locks it
 	s.IDs(&hosts, `SELECT user_id FROM link_hosts WHERE link_id = ?`, link)
 	if err := s.Send(); err != nil || owned == 0 {
 		return err

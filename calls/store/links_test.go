@@ -67,7 +67,8 @@ func TestOnlyItsOwnerChangesALinkAndItsHostsGoWithIt(t *testing.T) {
 			require.Equal(t, r.Links.Add.Hosts, d.do(r).Links[0].Hosts)
 		}
 		add("team", time.Hour)
-		require.Equal(t, []any{[]string{"bob", "carol"}, Admission("")}, change("bob", LinkRules{Hosts: []string{"eve"}, Admission: AdmitAnybody}))
+		require.Equal(t, []any{[]string{"bob", "carol"}, Admission("")},
+			change("bob", LinkRules{Hosts: []string{"eve"}, Admission: AdmitAnybody}))
 		require.Equal(t, []any{[]string{"bob", "carol"}, AdmitUsers}, change("alice", LinkRules{Admission: AdmitUsers}))
 		require.Equal(t, []any{[]string(nil), AdmitUsers}, change("alice", LinkRules{Hosts: []string{}}))
 		change("alice", LinkRules{Hosts: []string{"bob", "dora"}})

@@ -52,8 +52,12 @@ func life(project mesh.Project) (all []Request, fills int) {
 			Visits:    []Visit{{User: "alice", Device: "phone", Seen: t0.Add(5 * day), ReadUntil: t0.Add(2 * day)}},
 		}},
 		adding("long", "carol", "", day), adding("short", "carol", "", time.Hour), adding("into", "carol", first.ID, day),
-		{Links: &LinkRequest{ID: "long", User: "carol", Change: &LinkRules{Hosts: []string{"alice"}, Admission: AdmitUsers}}},
-		{Links: &LinkRequest{ID: "long", User: "carol", Change: &LinkRules{EditHosts: user.ListEdit{Add: []string{"bob"}}}}},
+		{Links: &LinkRequest{ID: "long", User: "carol", Change: &LinkRules{
+			Hosts: []string{"alice"}, Admission: AdmitUsers,
+		}}},
+		{Links: &LinkRequest{ID: "long", User: "carol", Change: &LinkRules{
+			EditHosts: user.ListEdit{Add: []string{"bob"}},
+		}}},
 		{Update: &Update{User: "gone"}, Erase: "gone"},
 		putting(account.Users, account.Row{ID: fmt.Sprintf("id<%s>", project), User: "alice", Version: 1, Joined: true}),
 		{Update: &Update{User: "alice", Photo: &[]byte{0xff, 0xd8, 0}}},

@@ -75,7 +75,8 @@ func (s *session) traces(id string, out *Response) error {
 	s.Texts(&retired, `SELECT digest FROM retired_ids WHERE project = ? AND digest = ?`,
 		s.ProjectColumn(), retiredDigest(s.Stored(id)))
 	if words := user.NameWords(id); len(words) > 0 {
-		s.IDs(&out.Traces.Named, `SELECT id FROM users WHERE project = ? AND name_words = ? AND words_of = name LIMIT ?`,
+		s.IDs(&out.Traces.Named,
+			`SELECT id FROM users WHERE project = ? AND name_words = ? AND words_of = name LIMIT ?`,
 			s.ProjectColumn(), " "+strings.Join(words, " "), maxNamesakes)
 	}
 	s.listers(id, "", &listers)
@@ -111,7 +112,8 @@ func (sc scope) delist(ctx context.Context, d *Delisting, now time.Time, out *Re
 	}
 	return sc.do(ctx, sqldb.KindSweep, "", func(s *session) error {
 		var found Response
-		s.Exec(`UPDATE users SET version = version WHERE id IN `+sqldb.List(len(ids)), s.AllStored(ids)...) // locks them
+		s.Exec(`UPDATE users SET version = version WHERE id IN `+sqldb.List(len(ids)),
+			s.AllStored(ids)...) // locks them
 		s.users(ids, &found)
 		if err := s.Send(); err != nil {
 			return err

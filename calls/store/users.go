@@ -34,6 +34,8 @@ type Update struct {
 
 	Lost   bool      `json:"lost,omitempty"`  // with Remove: the device stays out
 	Issued time.Time `json:"issued,omitzero"` // of the token of the user who asks. A device that stays out is neither created nor changed
+
+	Token user.TokenID `json:"token,omitempty"` // of the user who asks; it ends when the device is signed out
 }
 
 func (s *session) update(up *Update, now time.Time, out *Response) error {
@@ -41,6 +43,15 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	var others []string // the users from whom the address is taken
 	s.lockUser(up, now)
 	s.users([]string{up.User}, &found)
+	var tokens []user.TokenID // of the device that is signed out
+	if up.Lost {
+		var token string
+		s.Each(`SELECT token FROM devices WHERE user_id = ? AND id = ?`,
+			[]any{s.Stored(up.User), up.Device}, []any{&token}, func() error {
+				tokens = append(tokens, user.TokenID(token))
+				return nil
+			})
+	}
 	if up.Push != nil {
 		same, args := s.sameInstallation(up.Push)
 		s.IDs(&others, `SELECT DISTINCT user_id FROM devices WHERE `+same+` AND user_id <> ?`, append(args, s.Stored(up.User))...)
@@ -85,6 +96,7 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 		}
 		if up.Lost {
 			u.Lose(up.Device, now)
+			u.EndTokens(tokens, now)
 		}
 		s.Exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, s.Stored(u.ID), up.Device)
 	case up.Dead != "":
@@ -93,7 +105,7 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 		}
 	case up.Seen && u.KeepsOut(up.Device, up.Issued):
 	default:
-		if s.useDevice(u, up.Device, now); up.Push != nil {
+		if s.useDevice(u, up.Device, up.Token, now); up.Push != nil {
 			consents = append(consents, user.Consent{Purpose: "push", Device: up.Device, Given: true})
 			s.takeAddress(u.ID, up.Device, up.Push, now)
 		}
@@ -134,14 +146,17 @@ func (s *session) lockUser(up *Update, now time.Time) {
 		s.ProjectColumn(), s.Stored(up.User), sqldb.Encode(user.New("", "").Settings), sqldb.Millis(now), seen, sqldb.Millis(now))
 }
 
-// useDevice creates a device or notes its use. A new one has read all earlier events.
-func (s *session) useDevice(u *user.User, id string, now time.Time) {
+// useDevice creates a device or notes its use, with the token unless that is empty. A new one has read all
+// earlier events.
+func (s *session) useDevice(u *user.User, id string, token user.TokenID, now time.Time) {
 	if u.Device(id) == nil && len(u.Devices) >= user.MaxDevices {
 		s.Exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, s.Stored(u.ID), u.Devices[0].ID)
 		u.Devices = u.Devices[1:]
 	}
-	s.Exec(`INSERT INTO devices (project, user_id, id, push, read_until, used_at) VALUES (?, ?, ?, '', ?, ?)
-		ON CONFLICT (user_id, id) DO UPDATE SET used_at = excluded.used_at`, s.ProjectColumn(), s.Stored(u.ID), id, sqldb.Millis(now), sqldb.Millis(now))
+	s.Exec(`INSERT INTO devices (project, user_id, id, push, read_until, used_at, token) VALUES (?, ?, ?, '', ?, ?, ?)
+		ON CONFLICT (user_id, id) DO UPDATE SET used_at = excluded.used_at,
+		token = coalesce(nullif(excluded.token, ''), devices.token)`,
+		s.ProjectColumn(), s.Stored(u.ID), id, sqldb.Millis(now), sqldb.Millis(now), string(token))
 }
 
 // takeAddress gives an address to a device, and takes it from any other of the project: who signs in on a phone must not get the rings of its former user.

@@ -75,7 +75,9 @@ func TestLostDeviceStaysOut(t *testing.T) {
 	inBothMeshes(t, func(t *testing.T) {
 		const signedOut = websocket.StatusCode(4403)
 		m := newCluster(t)
-		bob, stolen := m.b.as("bob"), m.c.as("bob")
+		bob := m.b.as("bob")
+		time.Sleep(time.Second) // for another token
+		stolen := m.c.as("bob")
 		phone, laptop := stolen.connect("phone"), bob.connect("laptop")
 		stolen.subscribe("phone")
 		m.a.as("").ok("DELETE", "/v1/devices/phone?user=bob", "")

@@ -67,7 +67,9 @@ func TestErasureByANameIsRefused(t *testing.T) {
 			backend.ok("DELETE", "/v1/users/bob", "")
 		}
 		backend.ok("GET", "/v1/users/u-18", "")
-		backend.ok("DELETE", "/v1/users/has-never-signed-in", "")
+		backend.ok("DELETE", "/v1/users/dora", "") // who has never signed in
+		backend.ok("PUT", "/v1/users/u-19", `{"name":"Dora"}`)
+		backend.ok("DELETE", "/v1/users/dora", "")
 	})
 }
 

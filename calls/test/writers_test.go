@@ -29,7 +29,8 @@ func onBothEngines(t *testing.T, scenario func(*testing.T, *cluster)) {
 		require.NoError(t, calls.NewDatabase(t.Context(), calls.Config{Database: database}, "a", t.TempDir()))
 		testbubble.Run(t, func(t *testing.T) {
 			// Without an RTT, because virtual time stands still while a node waits for a lock.
-			scenario(t, newClusterDialling(t, new(testdb.Distance).Dial, func(c *calls.Config) { c.Database = database }))
+			near := new(testdb.Distance)
+			scenario(t, newClusterDialling(t, near.Dial, func(c *calls.Config) { c.Database = database }))
 		})
 	})
 }

@@ -50,6 +50,8 @@ type Settings struct {
 	KeysChangedAt time.Time `json:"keys_changed_at,omitzero"` // when an invitation last replaced all passkeys and devices
 
 	Lost []LostDevice `json:"lost_devices,omitempty"` // oldest first
+
+	EndedTokens []TokenID `json:"ended_tokens,omitempty"` // of the devices that were signed out, until they expire
 }
 
 // Visibility says who may see a user's presence.

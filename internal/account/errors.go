@@ -8,11 +8,12 @@ import (
 
 // The errors that callers branch on, and those of Revocations.
 var (
-	ErrSignedOut   = httpapi.Coded(http.StatusForbidden, "signed_out", "the device was signed out", "sign in again with a passkey")
-	ErrReplayed    = httpapi.Coded(http.StatusForbidden, "signed_out", "the refresh token was used before, so a copy of it exists, and the device is signed out", "sign in again with a passkey")
-	ErrNoAccount   = httpapi.Coded(http.StatusNotFound, "no_account", "the user has no account", "check the ID and the project: 'meridian users list' shows the accounts")
-	ErrExists      = httpapi.Coded(http.StatusConflict, "exists", "somebody has this ID already", "choose another ID; for the same person, who has lost all devices, invite again and replace the passkeys")
-	ErrInvited     = httpapi.Coded(http.StatusConflict, "exists", "somebody with this ID is invited already", "for a namesake choose another ID; for the same person invite again with replace, which withdraws the earlier link")
+	ErrSignedOut = httpapi.Coded(http.StatusForbidden, "signed_out", "the device was signed out", "sign in again with a passkey")
+	ErrReplayed  = httpapi.Coded(http.StatusForbidden, "signed_out", "the refresh token was used before, so a copy of it exists, and the device is signed out", "sign in again with a passkey")
+	ErrNoAccount = httpapi.Coded(http.StatusNotFound, "no_account", "the user has no account", "check the ID and the project: 'meridian users list' shows the accounts")
+	ErrExists    = httpapi.Coded(http.StatusConflict, "exists", "somebody has this ID already", "choose another ID; for the same person, who has lost all devices, invite again and replace the passkeys")
+	ErrInvited   = httpapi.Coded(http.StatusConflict, "exists", "somebody with this ID is invited already",
+		"for a namesake choose another ID; for the same person set replace, which withdraws the earlier link")
 	ErrUndecided   = httpapi.Coded(http.StatusServiceUnavailable, "unavailable", "this node has not reached a quorum since it started, so it cannot tell whether the device was signed out", "try again, or use another node")
 	ErrListFull    = httpapi.Coded(http.StatusInsufficientStorage, "limit", "the device cannot be signed out, because the mesh's list of revoked tokens is full", "the operator turns passkeys off, which refuses all their tokens")
 	ErrUnconfirmed = httpapi.Coded(http.StatusServiceUnavailable, "unavailable", "the sign-out is not confirmed, because the mesh has no quorum", "send the request again; 'meridian status' says what is wrong")

@@ -64,7 +64,9 @@ func (i *Invitee) mayBeAnother(a *Account) bool {
 
 // isInvited reports whether the invitation that the account has of an operator still works.
 func (a *Account) isInvited() bool {
-	return slices.ContainsFunc(a.Invitations, func(i invitation) bool { return i.By == "" && time.Now().Before(i.ExpiresAt) })
+	return slices.ContainsFunc(a.Invitations, func(i invitation) bool {
+		return i.By == "" && time.Now().Before(i.ExpiresAt)
+	})
 }
 
 // Complete gives the name one spelling, however its accents and spaces were typed, and fills in the user. It fails unless both are valid.
@@ -111,8 +113,8 @@ func (e *edit) invite(i invitation, ttl time.Duration) (invitation, string) {
 	return i, e.ID + "." + secret
 }
 
-// Invite makes an invitation, which withdraws the person's earlier one. Errors: ErrExists, ErrInvited if that one may be
-// a namesake's, ErrOtherAttributes, ErrNoAccount if there is nothing to replace, and those of the Store.
+// Invite makes an invitation, which withdraws the person's earlier one. Errors: ErrExists, ErrInvited if that one may
+// be a namesake's, ErrOtherAttributes, ErrNoAccount if there is nothing to replace, and those of the Store.
 func (r *Realm) Invite(ctx context.Context, who Invitee) (*Link, error) {
 	if err := who.Complete(); err != nil {
 		return nil, err

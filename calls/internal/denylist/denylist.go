@@ -54,6 +54,9 @@ func (k Key) Caller(id string) Mark { return k.mark('c', id) }
 // Device returns the mark for a device that was signed out.
 func (k Key) Device(id string) Mark { return k.mark('d', id) }
 
+// Token returns the mark for the token of a device that was signed out.
+func (k Key) Token(id user.TokenID) Mark { return k.mark('t', string(id)) }
+
 // Disturbance returns the mark for the status "do not disturb".
 func (k Key) Disturbance() Mark { return k.mark('s', "") }
 
@@ -78,6 +81,9 @@ func (k Key) Entry(u *user.User) Entry {
 	}
 	for _, d := range u.Lost {
 		e.Marks = append(e.Marks, k.Device(d.ID))
+	}
+	for _, t := range u.EndedTokens {
+		e.Marks = append(e.Marks, k.Token(t))
 	}
 	if u.Status == user.DoNotDisturb {
 		e.Marks = append(e.Marks, k.Disturbance())

@@ -24,7 +24,7 @@ public class Api internal constructor(private val mesh: Mesh) {
     /** Returns the user's settings and devices. */
     public suspend fun me(): User = mesh.request(Request("GET", "/v1/users/me"), ::userIn)
 
-    /** A list replaces the whole list: [editLists] changes entries. [where] names the screen, for the record of consents. */
+    /** A list is replaced: [editLists] changes entries. [where] names the screen, for the record of consents. */
     public suspend fun changeSettings(settings: Settings, where: String? = null): User {
         val body = with(settings) {
             mapOf("name" to name, "status" to status, "visible_to" to visibleTo, "contacts" to contacts, "blocked" to blocked, "direct" to direct)

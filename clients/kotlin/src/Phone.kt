@@ -53,7 +53,7 @@ public class Phone(
     /** The messages of the inbox, as for presence and missed calls. A collector that falls 256 behind loses the oldest. */
     public val messages: SharedFlow<InboxMessage> = session.messages.asSharedFlow()
 
-    /** The user after each change that is made while the phone is online, on any device. [Api.me] has the state before. */
+    /** The user after each change while the phone is online, on any device. [Api.me] has the state before. */
     public val settings: SharedFlow<User> = session.settings.asSharedFlow()
 
     /**

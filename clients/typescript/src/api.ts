@@ -3,8 +3,8 @@ import { ApiError } from './errors.js'
 import { Mesh } from './mesh.js'
 import { Tokens, type TokenSource } from './tokens.js'
 import type {
-  Account, AccountLink, AppInfo, Call, Erasure, Link, LinkRules, ListEdit, Measured, Meeting, Member, Presence, Settings,
-  User,
+  Account, AccountLink, AppInfo, Call, Erasure, Link, LinkRules, ListEdit, Measured, Meeting, Member, Presence,
+  Settings, User,
 } from './types.js'
 
 const maxPhotoBytes = 16 << 20

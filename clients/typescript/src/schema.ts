@@ -623,7 +623,7 @@ export interface paths {
         };
         /**
          * The WebSocket of a device
-         * @description The node sends `InboxMessage`, the device `DeviceMessage`. Events that the device has not acknowledged are sent again when it connects to any node, with the same `id`. Close codes: 4401 the token has expired or its project's key was withdrawn, 4403 the device was signed out or a guest's call is over, 4410 the user was erased; after any other, connect again.
+         * @description The node sends `InboxMessage`, the device `DeviceMessage`. Events that the device has not acknowledged are sent again when it connects to any node, with the same `id`. Close codes: 4401 the token has expired, has ended with another device, or its project's key was withdrawn, 4403 the device was signed out or a guest's call is over, 4410 the user was erased; after any other, connect again.
          */
         get: operations["openInbox"];
         put?: never;

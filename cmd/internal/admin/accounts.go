@@ -38,7 +38,8 @@ func (f *outputFlags) askAccounts(ctx context.Context, method, path string, body
 	case refused.Text == account.ErrExists.Text:
 		return cli.UsageError("%s: for a namesake choose another with --id; for the same person, who has lost all devices, add --replace", refused.Text)
 	case refused.Text == account.ErrInvited.Text:
-		return cli.UsageError("%s: for a namesake choose another with --id; to withdraw the same person's link, add --replace", refused.Text)
+		return cli.UsageError(
+			"%s: for a namesake choose another with --id; to withdraw the same person's link, add --replace", refused.Text)
 	case refused.Text == api.ErrNoRole.Text:
 		return cli.UsageError("--role is missing: %s", refused.Hint)
 	default:

@@ -1,0 +1,53 @@
+package api
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/httpapi"
+)
+
+// This file refuses the tokens of backends' and identity providers' users that have ended before their expiry.
+
+var (
+	errErased = httpapi.Coded(http.StatusUnauthorized, "unauthorized",
+		"the token's user was erased after it was issued", "sign in again: a new token makes a new user")
+	errTokenEnded = httpapi.Coded(http.StatusUnauthorized, "unauthorized",
+		"a device that used this token was signed out", "get a new token")
+	errDeviceOut = httpapi.Coded(http.StatusForbidden, "signed_out",
+		"the device was signed out", "sign the user in again")
+)
+
+// checkEnded refuses a token that has ended with a device or with its user.
+func (r *request) checkEnded() error {
+	switch {
+	case r.id.Backend:
+		return nil
+	case r.calls.ErasedSince(r.id.User, r.id.Issued):
+		return r.checkRepeatedErasure()
+	case !r.calls.TokenEnded(r.id.User, r.token):
+		return nil
+	}
+	device := r.URL.Query().Get("device")
+	if strings.HasSuffix(r.Pattern, "/v1/devices/{id}") {
+		device = r.PathValue("id")
+	}
+	if device != "" && r.calls.WasSignedOut(r.id.User, device) { // After a 401 its app would get a new token by itself.
+		return errDeviceOut
+	}
+	return errTokenEnded
+}
+
+// checkRepeatedErasure lets a token from before its user's erasure repeat that, as long as nobody has the ID again.
+func (r *request) checkRepeatedErasure() error {
+	if r.Pattern != "DELETE /v1/users/{id}" {
+		return errErased
+	}
+	switch _, _, err := r.calls.Profile(r.Context(), r.id.User); {
+	case err == nil:
+		return errErased
+	case httpError(err).Code != "no_user":
+		return err
+	}
+	return nil
+}

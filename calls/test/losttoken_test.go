@@ -1,0 +1,44 @@
+package test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestTokenOfALostDeviceEndsWithIt(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, m *cluster) {
+		laptop := m.b.as("bob")
+		ownInbox := laptop.connect("laptop")
+		m.a.as("alice").ok("PUT", "/v1/users/me", "")
+		var stolen []client
+		for range 2 { // The phone is found, signs in again, and is lost once more.
+			time.Sleep(2 * time.Second)
+			thief := m.c.as("bob")
+			stolen = append(stolen, thief)
+			phone, disguised := thief.connect("phone"), thief.connect("another")
+			m.a.as("").ok("DELETE", "/v1/devices/phone?user=bob", "")
+			phone.closedWith(4403)
+			time.Sleep(31 * time.Second) // until the next ping
+			disguised.closedWith(4401)
+		}
+
+		time.Sleep(5 * time.Minute)
+		for _, thief := range stolen {
+			for _, n := range m.all() {
+				thief.node = n
+				thief.refused(401, "unauthorized", "GET", "/v1/calls", "")
+				thief.refused(401, "unauthorized", "POST", "/v1/calls", `{"to":["alice"]}`)
+				thief.refused(401, "unauthorized", "GET", "/v1/inbox?device=another", "")
+				thief.connect("phone").closedWith(4403)
+			}
+		}
+		laptop.ok("GET", "/v1/calls", "")
+		ownInbox.quiet()
+
+		time.Sleep(2 * time.Hour) // The tokens have expired.
+		m.a.as("").ok("DELETE", "/v1/devices/tablet?user=bob", "")
+		require.NotContains(t, m.b.as("bob").ok("GET", "/v1/users/me/export", "").text, "ended_tokens")
+	})
+}
