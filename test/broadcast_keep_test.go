@@ -156,6 +156,7 @@ func TestAuditLogSaysWhoHasGivenAConsent(t *testing.T) {
 			status, _ := n.ask(t, defaultApplication.recorderOf(t), http.MethodPost, "/v1/recordings", "")
 			return status == http.StatusCreated
 		}, patience(t), 100*time.Millisecond)
+		logs("bob", "yes", backend)
 		logs("alice", "none", "node:us-east")
 		consent(t, n, "stage", "bob", "false")
 		logs("bob", "no", "user")

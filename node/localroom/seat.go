@@ -64,6 +64,7 @@ func newSeat(r *Room, req signal.JoinRequest, who participant.Participant) *seat
 	maps.Copy(s.record.Attributes, req.Attributes)
 	s.record.Attributes[regionAttribute] = s.regionAttribute()
 	s.markGuest()
+	s.markAnswerOfToken()
 	return s
 }
 
