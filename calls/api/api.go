@@ -92,6 +92,7 @@ type API struct {
 	auth   *auth.Authenticator
 	mux    *http.ServeMux
 	tokens *tokenMetrics
+	reads  audit.Reads
 
 	uploads chan struct{} // has an element for each photo that is being received
 	senders workers.Pool  // write to inboxes
@@ -126,6 +127,8 @@ type request struct {
 	who   calls.Who
 	token user.TokenID // empty for a backend, and for a sign-in with a passkey
 	admin string       // the actor, if the request has the admin token or is a named operator's
+
+	audited bool // the audit log has its line
 
 	project mesh.Project
 	calls   *calls.Service // the project's service; nil until the project is known
@@ -167,6 +170,7 @@ func (a *API) routes() []route {
 // New creates the handler.
 func New(cfg auth.Config, deps Deps) *API {
 	a := &API{Deps: deps, cfg: cfg, auth: auth.NewForProjects(cfg, deps.Keys, deps.Projects), mux: http.NewServeMux(), tokens: newTokenMetrics(deps.Metrics, deps.Keys)}
+	a.reads = audit.NewReads()
 	a.uploads = make(chan struct{}, maxUploads)
 	if a.EdgesIn == nil {
 		a.EdgesIn = func(r *http.Request, _ mesh.Project) (func(string) string, error) { return a.Edges(r) }
@@ -234,7 +238,12 @@ func (a *API) serve(w http.ResponseWriter, hr *http.Request, rt route) {
 		err = a.passGate(r)
 	}
 	if err == nil {
+		if rt.status == http.StatusSwitchingProtocols { // Its handler returns only when the inbox closes.
+			a.auditProxy(r, rt, nil)
+			r.audited = true
+		}
 		body, err = rt.handle(r)
+		a.auditProxy(r, rt, err)
 	}
 	switch {
 	case (errors.Is(err, account.ErrSignedOut) || errors.Is(err, errDeviceOut)) &&

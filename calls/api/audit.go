@@ -2,6 +2,8 @@ package api
 
 import (
 	"errors"
+	"net/http"
+	"strings"
 
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/internal/account"
@@ -45,6 +47,41 @@ func (a *API) audit(r *request, action, receipt string, err error) {
 	if refusal := new(calls.Refusal); errors.As(err, &refusal) {
 		e.Outcome = refusal.Code
 	}
+	a.write(r, e)
+}
+
+// write writes the line of a request that has an action of its own.
+func (a *API) write(r *request, e audit.Entry) {
+	r.audited = true
+	a.Audit(e)
+}
+
+// auditProxy records what a backend has done for a user, or what it or an operator has read, unless the request has
+// its line already. An erasure takes the user out of the line.
+func (a *API) auditProxy(r *request, rt route, err error) {
+	if r.audited || !r.who.Backend && r.admin == "" || rt.access == operators { // Statistics name nobody.
+		return
+	}
+	e := audit.Entry{
+		Project: r.project, Actor: r.actor(), Address: a.addressOf(r), Action: audit.UserAct, Object: "users",
+		Change: rt.pattern, Outcome: audit.OK,
+	}
+	if strings.Contains(rt.pattern, " /v1/calls/{id}") {
+		e.Identity, e.Object = r.who.User, audit.Call(r.PathValue("id"))
+	} else if r.who.User != "" {
+		e.Object = audit.User(r.who.User)
+	}
+	if err != nil {
+		refusal := httpError(err)
+		if e.Outcome = refusal.Code; refusal.Status == http.StatusNotFound { // The name may be an erased user's.
+			e.Identity, e.Object = "", "users"
+		}
+	}
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		if e.Action = audit.UserRead; !a.reads.IsNew(&e) {
+			return
+		}
+	}
 	a.Audit(e)
 }
 
@@ -54,7 +91,7 @@ func (a *API) auditAccount(r *request, action, id string, err error) {
 	if err != nil {
 		e.Outcome = httpError(err).Code
 	}
-	a.Audit(e)
+	a.write(r, e)
 }
 
 func (a *API) auditSignIn(r *request, action string, tokens *account.Tokens, err error) {

@@ -218,9 +218,6 @@ func (a *API) auditVerb(r *request, action string, c *call.Call, m calls.Moderat
 }
 
 func (a *API) auditHost(r *request, action, object, change string) {
-	e := audit.Entry{Project: r.project, Actor: "user", Identity: r.who.User, Action: action, Object: object, Change: change, Outcome: audit.OK}
-	if r.who.Backend {
-		e.Actor = "key:" + r.id.Key
-	}
-	a.Audit(e)
+	e := audit.Entry{Project: r.project, Actor: r.actor(), Identity: r.who.User, Action: action, Object: object, Change: change, Outcome: audit.OK}
+	a.write(r, e)
 }

@@ -445,6 +445,7 @@ func TestLinksAreExportedAndErased(t *testing.T) {
 func TestOperatorSeesWhatHostsDo(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := newCluster(t)
+		m.forgetAudited()
 		alice, l, id := m.b.meeting()
 		gus := m.b.knock(l, "Gus")
 		alice.tell(id, "admit", gus.id)
