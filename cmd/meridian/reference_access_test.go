@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -88,7 +89,8 @@ type accessProbe struct {
 func newAccessProbe(t *testing.T, anyoneRecords bool) *accessProbe {
 	s := newNode(t, testnode.NewCA(t), "us-east", func(c *node.Config) {
 		c.HTTP.AdminToken, c.Media.Recording.Anyone, c.Calls.RingFor = accessAdminToken, anyoneRecords, 5*time.Minute
-		c.Checks.Health = cli.Day // The call by which a node checks itself has a room.
+		c.HTTP.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} // No request counts as private.
+		c.Checks.Health = cli.Day                                                     // The call by which a node checks itself has a room.
 		c.Projects.SealKey, c.Calls.Directory = testSealKey, true
 		c.Auth.Passkeys.URL = passkeysOrigin
 		l := &c.Limits
