@@ -75,4 +75,11 @@ func TestInitLeavesNoRootKeyOnTheNode(t *testing.T) {
 	require.Equal(t, byIssuer.CA, invite("--ca", laptop).CA)
 	_, err = run("ca", "revoke", "--dir", laptop, "--node", "lost")
 	require.NoError(t, err)
+
+	t.Log("where release 0.4 has left the CA, it still signs, since its nodes accept no other signature")
+	require.NoError(t, ca.Save(filepath.Join(dir, "mesh-ca")))
+	line, err := run("invite", "--config", filepath.Join(dir, "meridian.yaml"))
+	require.NoError(t, err)
+	token := regexp.MustCompile(`mjt1\.\S+`).FindString(line)
+	require.NoError(t, ca.VerifyStatement("mjt1", token, new(admission.Token)))
 }

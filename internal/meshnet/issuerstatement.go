@@ -39,7 +39,7 @@ func (i *Issuer) SignStatement(kind string, claims any) (string, error) {
 	return text + "." + base64.RawURLEncoding.EncodeToString(sig), nil
 }
 
-// VerifyStatement decodes a statement that this issuer has signed. It returns ErrForeignStatement for another signature.
+// VerifyStatement decodes a statement that this issuer has signed. Another signature is ErrForeignStatement.
 func (i *Issuer) VerifyStatement(kind, text string, claims any) error {
 	signed, sig, err := readStatement(kind, text, claims)
 	if err != nil {

@@ -52,5 +52,6 @@ func (c *Config) fromInside(r *http.Request) bool {
 
 // showsProxy reports whether a request has a proxy's header, or is HTTP/1.0, which nginx speaks unless told otherwise.
 func showsProxy(r *http.Request) bool {
-	return !r.ProtoAtLeast(1, 1) || slices.ContainsFunc(proxyHeaders, func(name string) bool { return r.Header[name] != nil })
+	has := func(name string) bool { return r.Header[name] != nil }
+	return !r.ProtoAtLeast(1, 1) || slices.ContainsFunc(proxyHeaders, has)
 }

@@ -68,7 +68,8 @@ func (r *receiver) problemAt(self mesh.NodeID, now time.Time) (p Problem, ok boo
 		p.Text += " of project " + r.project.String()
 	}
 	if dropped > 0 {
-		p.Text += fmt.Sprintf(" has lost %d events, the latest at %s UTC", dropped, r.dropped.latest.UTC().Format(time.DateTime))
+		latest := r.dropped.latest.UTC().Format(time.DateTime)
+		p.Text += fmt.Sprintf(" has lost %d events, the latest at %s UTC", dropped, latest)
 	} else {
 		p.Text += fmt.Sprintf(" has not taken %d events, the oldest for %s", r.count, waited.Truncate(time.Minute))
 	}

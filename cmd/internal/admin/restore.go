@@ -167,7 +167,8 @@ func explainBackup(file string, err error) error {
 	case errors.Is(err, backup.ErrEncrypted):
 		return fmt.Errorf("%s: %w\n'meridian restore' and 'meridian backups --out FILE' take it from --config", file, err)
 	case errors.Is(err, backup.ErrNoBackup):
-		return fmt.Errorf("%s: %w: name a file that 'meridian backup' has written, after you have decrypted or unpacked it", file, err)
+		return fmt.Errorf("%s: %w: name a file that 'meridian backup' has written, "+
+			"after you have decrypted or unpacked it", file, err)
 	case errors.Is(err, backup.ErrCutShort), errors.Is(err, backup.ErrDamaged):
 		return fmt.Errorf("%s: %w\ncopy the file again, or use an earlier backup", file, err)
 	case errors.Is(err, backup.ErrNewer):
