@@ -7,9 +7,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/internal/broadcast"
@@ -24,9 +26,18 @@ func (n *Node) buildBroadcasts(prometheus.Registerer) error {
 		recordedRooms: recordedRooms{directory: n.directory, ownership: n.ownership, calls: &n.callBridge, entrance: &n.admitter},
 		gossip:        n.gossip, cluster: n.cluster, recordings: n.recordings, pins: &n.pins, address: &n.address,
 	}
-	service := broadcast.New(broadcast.Deps{Cluster: n.cluster, Database: n.db, Rooms: rooms, Homes: rooms.homes}, n.log)
+	service := broadcast.New(broadcast.Deps{
+		Cluster: n.cluster, Database: n.db, Rooms: rooms, Homes: rooms.homes, Removed: n.access.makerRemoved,
+	}, n.log)
 	n.broadcasts = api.Broadcasts{Service: service, Hosts: n.calls.IsHost, URLs: rooms.urls}
 	return nil
+}
+
+// makerRemoved is broadcast.Deps.Removed: by the server API, or by a host of the call.
+func (ap *accessPolicy) makerRemoved(ctx context.Context, room mesh.RoomName, m *broadcast.Maker) bool {
+	c := &token.Claims{Project: room.Project(), User: m.User, Grant: token.Grant{Room: room.Local()}}
+	return ap.revocations.Refuses(room, m.Identity, m.Token) ||
+		errors.Is(ap.calls.Allows(ctx, c, m.Identity, token.Review), call.ErrRemoved)
 }
 
 // broadcastRooms adapts rooms and their recordings to package broadcast.

@@ -92,6 +92,11 @@ func (s *session) eraseUsers(ids []string, count *Erased) {
 	s.Count(&count.Links, `DELETE FROM links WHERE user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
 	s.Count(&count.Accounts, `DELETE FROM accounts WHERE people = 'users' AND user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
 	s.Count(&count.Photos, `DELETE FROM photos WHERE user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
+	makers := make([]any, len(ids))
+	for i, id := range ids {
+		makers[i] = sqldb.MakerID(id)
+	}
+	s.WithdrawBroadcasts(sqldb.Where{}.And(`maker_id IN `+sqldb.List(len(ids)), makers...))
 	s.Count(&count.Consents, `DELETE FROM consents WHERE user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
 }
 

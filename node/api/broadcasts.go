@@ -168,7 +168,7 @@ func (a *API) createBroadcast(c *participantCall) (int, any, error) {
 		return 0, nil, httpapi.Coded(http.StatusForbidden, "permission_denied", "the token does not allow recording",
 			"leave out record, or send a token that has roomRecord too")
 	}
-	s, err := a.deps.Broadcasts.Service.Create(c.Context(), c.room, terms)
+	s, err := a.deps.Broadcasts.Service.Create(c.Context(), c.claims, terms)
 	if err != nil {
 		return 0, nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/token"
 )
 
 // This file has the requests of hosts, who are known to have the right to the room.
@@ -21,12 +22,14 @@ const (
 	recordProtocol = 3
 )
 
-// Create makes a link. The room need not be open.
-func (s *Service) Create(ctx context.Context, room mesh.RoomName, t Terms) (*Status, error) {
+// Create makes a link to the room of a token. The room need not be open.
+func (s *Service) Create(ctx context.Context, by *token.Claims, t Terms) (*Status, error) {
+	room := by.Room()
 	l, err := t.link(room, rand.Text(), time.Now())
 	if err != nil {
 		return nil, err
 	}
+	l.Maker = makerOf(by)
 	for _, m := range s.deps.Cluster.Members() {
 		if m.Protocol < protocol { // It would let in any number of viewers, and give them everybody's media.
 			return nil, httpapi.Coded(http.StatusConflict, "not_upgraded", "node "+string(m.ID)+" has a release without broadcasts", "upgrade all nodes")

@@ -57,15 +57,23 @@ type Link struct {
 	Code          string // the secret
 	Room          mesh.RoomName
 	Title         string
-	Viewers       int  // by WebRTC, at most
-	EndEncryption bool // A call's devices may be told to stop encrypting.
-	Record        bool `json:",omitempty"` // What is broadcast is kept as a recording.
+	Viewers       int    // by WebRTC, at most
+	EndEncryption bool   // A call's devices may be told to stop encrypting.
+	Record        bool   `json:",omitempty"` // What is broadcast is kept as a recording.
+	Maker         *Maker `json:",omitempty"`
 	Version       int64
 	CreatedAt     time.Time
 	ExpiresAt     time.Time
 }
 
 func (l *Link) ended(now time.Time) bool { return !now.Before(l.ExpiresAt) }
+
+// ending returns the next version of a link, which has ended.
+func (l *Link) ending() *Link {
+	next := *l
+	next.Version, next.ExpiresAt, next.Maker = l.Version+1, time.Time{}, nil
+	return &next
+}
 
 // later returns the later of two versions of a link. Either may be nil.
 func later(a, b *Link) *Link {

@@ -58,6 +58,8 @@ type Deps struct {
 	Rooms    Rooms
 	// Homes returns the nodes that may enter a room and do not drain.
 	Homes func(mesh.RoomName) []mesh.NodeID
+	// Removed reports whether the maker of a link is known to have been removed from its room.
+	Removed func(context.Context, mesh.RoomName, *Maker) bool
 }
 
 // Service is this node's part in the broadcasts of all projects. It is safe for concurrent use. Its errors are *httpapi.Error.

@@ -196,19 +196,22 @@ func (st *station) followRoom(ctx context.Context) (moved bool) {
 }
 
 func (st *station) readLink(ctx context.Context) {
+	st.endIfMakerIsRemoved(ctx)
 	l := st.current()
-	links, err := st.store.do(ctx, query{ID: l.ID})
-	if err != nil {
-		return
+	switch links, err := st.store.do(ctx, query{ID: l.ID}); {
+	case err != nil:
+	case len(links) == 0: // Its project is deleted, or an older database restored.
+		st.follow(l.ending())
+	default:
+		st.follow(links[0])
 	}
-	if len(links) == 0 { // Its project is deleted, or an older database restored.
-		gone := *l
-		gone.Version, gone.ExpiresAt = l.Version+1, time.Time{}
-		links = []*Link{&gone}
-	}
+}
+
+// follow takes a version of the link, unless the station has a later one.
+func (st *station) follow(l *Link) {
 	st.lock.Lock()
 	defer st.lock.Unlock()
-	st.link = later(st.link, links[0])
+	st.link = later(st.link, l)
 }
 
 // lookIntoRoom follows the roster with the notice and the places.

@@ -1,7 +1,9 @@
 package broadcast
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/db"
@@ -92,14 +94,16 @@ func (q *query) execute(ctx context.Context, engine sqldb.Engine) ([]*Link, erro
 				return err
 			}
 			if inRoom < maxRoomLinks && inProject < maxProjectLinks {
-				s.Exec(`INSERT INTO broadcasts (`+columns+`) VALUES `+sqldb.List(11)+` ON CONFLICT (id) DO NOTHING`, l.ID, project, []byte(l.Room.Local()),
-					l.Code, l.Title, l.Viewers, l.EndEncryption, l.Version, sqldb.Millis(l.CreatedAt), sqldb.Millis(l.ExpiresAt), l.Record)
+				maker, makerID := l.Maker.stored(q.Room.Project())
+				s.Exec(`INSERT INTO broadcasts (`+columns+`, maker_id) VALUES `+sqldb.List(13)+` ON CONFLICT (id) DO NOTHING`,
+					l.ID, project, []byte(l.Room.Local()), l.Code, l.Title, l.Viewers, l.EndEncryption, l.Version,
+					sqldb.Millis(l.CreatedAt), sqldb.Millis(l.ExpiresAt), l.Record, maker, makerID)
 			}
 		case q.Change != nil:
 			s.Exec(`UPDATE broadcasts SET title = coalesce(?, title), webrtc_viewers = coalesce(?, webrtc_viewers), version = version + 1 WHERE `+own.Text(),
 				append([]any{q.Change.Title, q.Change.Viewers}, own.Args...)...)
 		case q.Withdraw:
-			s.Exec(`UPDATE broadcasts SET expires_at = 1, title = '', version = version + 1 WHERE `+own.Text(), own.Args...)
+			s.WithdrawBroadcasts(own)
 		}
 		if q.ID != "" {
 			where = sqldb.Where{}.And(`id = ?`, q.ID)
@@ -113,18 +117,21 @@ func (q *query) execute(ctx context.Context, engine sqldb.Engine) ([]*Link, erro
 	return *links, nil
 }
 
-const columns = `id, project, room, code, title, webrtc_viewers, end_encryption, version, created_at, expires_at, record`
+const columns = `id, project, room, code, title, webrtc_viewers, end_encryption, version, created_at, expires_at, record, maker`
 
 func read(s *sqldb.Session, where sqldb.Where, into *[]*Link) {
 	var row Link
-	var project string
+	var project, maker string
 	var room []byte
 	var created, expires int64
 	s.Each(`SELECT `+columns+` FROM broadcasts WHERE `+where.Text()+` ORDER BY created_at DESC, id`, where.Args,
-		[]any{&row.ID, &project, &room, &row.Code, &row.Title, &row.Viewers, &row.EndEncryption, &row.Version, &created, &expires, &row.Record}, func() error {
+		[]any{
+			&row.ID, &project, &room, &row.Code, &row.Title, &row.Viewers, &row.EndEncryption, &row.Version, &created, &expires,
+			&row.Record, &maker,
+		}, func() error {
 			l := row
 			l.Room, l.CreatedAt, l.ExpiresAt = mesh.Project(project).Room(string(room)), sqldb.TimeOf(created), sqldb.TimeOf(expires)
 			*into = append(*into, &l)
-			return nil
+			return json.Unmarshal([]byte(cmp.Or(maker, "null")), &l.Maker)
 		})
 }
