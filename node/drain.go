@@ -148,7 +148,8 @@ func (d *drainer) beforeStop() {
 	defer d.handOverSeat(time.Now().Add(seatTimeout))
 	for {
 		s := d.status()
-		if s.Empty() && !d.rooms.HandingOver() && !d.recordings.HandingOver() || s.Refuges == 0 || !time.Now().Before(s.Deadline) {
+		done := s.Empty() && !d.rooms.HandingOver() && !d.recordings.HandingOver()
+		if done || s.Refuges == 0 || !time.Now().Before(s.Deadline) {
 			if d.cfg.Ephemeral && s.Refuges > 0 {
 				time.Sleep(announceTime - time.Since(s.Since))
 			}

@@ -246,7 +246,9 @@ func withoutStreams(task *compose.Job, had []compose.Result) func([]compose.Resu
 	}
 }
 
-func (s *Service) runTask(ctx context.Context, task compose.Job, progress func(compose.Progress)) ([]compose.Result, error) {
+func (s *Service) runTask(
+	ctx context.Context, task compose.Job, progress func(compose.Progress),
+) ([]compose.Result, error) {
 	switch command := s.cfg.ComposeCommand; {
 	case s.cfg.Compose == ComposeOnWorker:
 		return compose.Submit(ctx, task, progress)

@@ -49,7 +49,9 @@ type legFiles struct {
 
 // storesMedia reports whether an output is a file that lasts.
 func (r *Recording) storesMedia() bool {
-	return slices.ContainsFunc(r.Request.Job.Outputs, func(o compose.Output) bool { return !o.Format.Stream() && !o.LiveOnly })
+	return slices.ContainsFunc(r.Request.Job.Outputs, func(o compose.Output) bool {
+		return !o.Format.Stream() && !o.LiveOnly
+	})
 }
 
 // lacksEarlierLegs reports whether the recording's node needs files from the disks of others.
@@ -58,7 +60,9 @@ func (r *Recording) lacksEarlierLegs(c *Config) bool {
 }
 
 func (s *Service) givesLegs(node mesh.NodeID) bool {
-	return slices.ContainsFunc(s.members(), func(m mesh.NodeInfo) bool { return m.ID == node && m.Protocol >= legsProtocol })
+	return slices.ContainsFunc(s.members(), func(m mesh.NodeInfo) bool {
+		return m.ID == node && m.Protocol >= legsProtocol
+	})
 }
 
 // fetchEarly copies the earlier legs while the recording runs, since a drained node may not be there at its end.
@@ -191,7 +195,8 @@ func (j *job) copyFile(ctx context.Context, r *Recording, node mesh.NodeID, name
 	return err
 }
 
-// hasLegFile reports whether a name is that of a file in the folder of a leg, or of one that a leg has published as HLS.
+// hasLegFile reports whether a name is that of a file in the folder of a leg, or of one that a leg has
+// published as HLS.
 func (r *Recording) hasLegFile(name string) bool {
 	parts := strings.Split(name, "/")
 	if len(parts) == 4 && parts[0] == hlsFolder && parts[1] == r.ID {

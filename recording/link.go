@@ -14,9 +14,9 @@ import (
 	"github.com/meridian-sfu/meridian/recording/internal/hls"
 )
 
-// This file has the HLS that links to watch a room share. It is transient: the composer keeps only the latest segments,
-// the leg only the latest sources (window.go), and all is deleted after the end. Release 0.4 has kept everything. Such a
-// copy is not served to viewers either, and becomes an MP4 for the host.
+// This file has the HLS that links to watch a room share. It is transient: the composer keeps only the latest
+// segments, the leg only the latest sources (window.go), and all is deleted after the end. Release 0.4 has
+// kept everything. Such a copy is not served to viewers either, and becomes an MP4 for the host.
 
 const (
 	// linkLingers is how long viewers are served after the stop, so that their players reach the end of the playlist.
@@ -45,10 +45,12 @@ func (in Scope) LiveHLS(ctx context.Context, room mesh.RoomName) (_ Recording, p
 	return r, playlist, nil
 }
 
-// RecordLink finds or starts the recording that keeps what a link broadcasts, and returns its ID. Errors: those of LiveHLS.
+// RecordLink finds or starts the recording that keeps what a link broadcasts, and returns its ID. Errors:
+// those of LiveHLS.
 func (in Scope) RecordLink(ctx context.Context, room mesh.RoomName, link string) (id string, _ error) {
 	file := compose.Output{Format: compose.MP4, Path: "broadcasts/" + link + "-{time}.mp4"}
-	r, err := in.Start(ctx, Request{Kind: OfRoom, Room: room, Job: compose.Job{Layout: "speaker", Outputs: []compose.Output{file}}})
+	job := compose.Job{Layout: "speaker", Outputs: []compose.Output{file}}
+	r, err := in.Start(ctx, Request{Kind: OfRoom, Room: room, Job: job})
 	if errors.Is(err, ErrExists) && r.ID != "" {
 		err = nil
 	}
@@ -130,8 +132,10 @@ func (s *Service) convertCopy(ctx context.Context, r *Recording) error {
 	next.Request.Job.Outputs, next.Results, next.Version = nil, nil, r.Version+1
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name, prefix) {
-			next.Request.Job.Outputs = append(next.Request.Job.Outputs, compose.Output{Format: compose.MP4, Path: e.Name})
-			next.Results = append(next.Results, compose.Result{Path: e.Name, Location: store.Location(e.Name), Size: e.Size})
+			output := compose.Output{Format: compose.MP4, Path: e.Name}
+			result := compose.Result{Path: e.Name, Location: store.Location(e.Name), Size: e.Size}
+			next.Request.Job.Outputs = append(next.Request.Job.Outputs, output)
+			next.Results = append(next.Results, result)
 		}
 	}
 	if err != nil || next.Results == nil { // It has had no segment.

@@ -60,7 +60,8 @@ func TestLinkKeepsOnlyItsLatestSources(t *testing.T) {
 	})
 }
 
-// The entry is as release 0.4 lists the HLS of a withdrawn link. A backend's egress differs in its size, and so in its fingerprint.
+// The entry is as release 0.4 lists the HLS of a withdrawn link. A backend's egress differs in its size, and
+// so in its fingerprint.
 const listedBy04 = `{"Format":1,"Recording":{"ID":"%[1]s","Request":{"Kind":"room","Room":"r","Job":{"layout":"speaker",
 "outputs":[{"format":"hls-fmp4","path":".hls/%[1]s/secret/index.m3u8","live_playlist":".hls/%[1]s/secret/live.m3u8",
 "directory":".hls/%[1]s/secret","public_url":"http://a/v1/hls/default/%[1]s/secret"}]}},"Fingerprint":"%[2]s","Claims":true,

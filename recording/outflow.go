@@ -18,7 +18,8 @@ import (
 const (
 	// meanOver is the time constant of the moving averages, and so the length of a burst.
 	meanOver = 2 * time.Second
-	// leastCharge is what a request counts for HLSConfig.MaxMbps at least, in bytes. It so limits the rate of requests too.
+	// leastCharge is what a request counts for HLSConfig.MaxMbps at least, in bytes. It so limits the rate of
+	// requests too.
 	leastCharge = 16 << 10
 	// idleAfter is the time without a request after which a project has no share.
 	idleAfter = 5 * meanOver

@@ -75,7 +75,8 @@ func spanOf(name string, events []timeline.Event) span {
 	return sp
 }
 
-// shortfallOf compares the timelines, by the names of their legs, with the recording's length and the sorted names of its files.
+// shortfallOf compares the timelines, by the names of their legs, with the recording's length and the sorted
+// names of its files.
 func (r *Recording) shortfallOf(legs map[string][]timeline.Event, files []string, shared bool) shortfall {
 	var spans []span
 	for _, name := range slices.Sorted(maps.Keys(legs)) {

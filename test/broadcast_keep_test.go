@@ -133,7 +133,8 @@ func TestAuditLogSaysWhoHasGivenAConsent(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		var log lockedBuffer
 		n := startProjectMesh(t, func(c *node.Config) {
-			c.Audit, c.Media.Recording.Compose, c.Media.Recording.Storage.Folder = &log, recording.ComposeOnWorker, t.TempDir()
+			r := &c.Media.Recording
+			c.Audit, r.Compose, r.Storage.Folder = &log, recording.ComposeOnWorker, t.TempDir()
 		}, "us-east")[0]
 		logs := func(who, answer, actor string) {
 			t.Helper()
@@ -179,10 +180,13 @@ func TestTwoWritersOfALinkAndOfAnIngressKeepBothChanges(t *testing.T) {
 		var wg sync.WaitGroup
 		for i, change := range []string{`{"title":"Finale"}`, `{"webrtc_viewers":7}`} {
 			wg.Go(func() {
-				assert.NoError(t, nodes[i].apiClient(host).Call(t.Context(), http.MethodPatch, "/v1/broadcasts/"+l.ID, change, new(watchLink)))
+				client, path := nodes[i].apiClient(host), "/v1/broadcasts/"+l.ID
+				assert.NoError(t, client.Call(t.Context(), http.MethodPatch, path, change, new(watchLink)))
 			})
 		}
-		for i, q := range []*livekit.UpdateIngressRequest{{Name: "one"}, {ParticipantName: "two"}, {ParticipantMetadata: "three"}} {
+		for i, q := range []*livekit.UpdateIngressRequest{
+			{Name: "one"}, {ParticipantName: "two"}, {ParticipantMetadata: "three"},
+		} {
 			wg.Go(func() {
 				q.IngressId = ingress.GetIngressId()
 				_, err := defaultApplication.ingressClient(nodes[i]).UpdateIngress(t.Context(), q)
@@ -195,7 +199,8 @@ func TestTwoWritersOfALinkAndOfAnIngressKeepBothChanges(t *testing.T) {
 		list, err := defaultApplication.ingressClient(nodes[2]).ListIngress(t.Context(), &livekit.ListIngressRequest{})
 		require.NoError(t, err)
 		got := list.GetItems()[0]
-		require.Equal(t, []string{"one", "two", "three"}, []string{got.GetName(), got.GetParticipantName(), got.GetParticipantMetadata()})
+		require.Equal(t, []string{"one", "two", "three"},
+			[]string{got.GetName(), got.GetParticipantName(), got.GetParticipantMetadata()})
 	})
 }
 
@@ -213,7 +218,8 @@ func TestViewerGetsNoMetadataOfTheRoomOrItsPeople(t *testing.T) {
 		alice := enter("alice", mesh.ConsentYes)
 		viewer, _ := n.watch(t, n.makeWatchLink(t, defaultApplication.hostOf(t, "stage"), ""))
 		enter("bob", mesh.ConsentNo)
-		_, err = rooms.UpdateRoomMetadata(t.Context(), &livekit.UpdateRoomMetadataRequest{Room: "stage", Metadata: "private too"})
+		_, err = rooms.UpdateRoomMetadata(t.Context(),
+			&livekit.UpdateRoomMetadataRequest{Room: "stage", Metadata: "private too"})
 		require.NoError(t, err)
 		require.Eventually(t, func() bool { return alice.Metadata() == "private too" }, patience(t), 10*time.Millisecond)
 		viewer.gets(t, alice)

@@ -13,7 +13,8 @@ const (
 	maxReadsKept     = 1 << 16
 )
 
-// Reads keeps a reader who polls, or a player that seeks, from getting a line for each request. It is safe for concurrent use.
+// Reads keeps a reader who polls, or a player that seeks, from getting a line for each request. It is safe for
+// concurrent use.
 type Reads struct {
 	latest *ratelimit.Keyed[[sha256.Size]byte]
 }

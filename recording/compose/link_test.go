@@ -20,7 +20,8 @@ func TestFileWithALeadTakesOverWithoutAClick(t *testing.T) {
 	next := fileEvent(2000, "ada", timeline.Microphone, "a-2.webm")
 	next.Source, next.Lead = fileEvent(0, "ada", timeline.Microphone, "a-1.webm").Source, 1000
 	f.events("001-a", next, ended(6000))
-	f.append("001-a", next.File, clip{info: tone.info}.then(-2*time.Second, tone.between(2*time.Second, 6*time.Second)).bytes(t))
+	rest := clip{info: tone.info}.then(-2*time.Second, tone.between(2*time.Second, 6*time.Second))
+	f.append("001-a", next.File, rest.bytes(t))
 	job := f.fragmentedJob()
 	job.AudioOnly, job.Renditions = true, nil
 	results, err := Run(t.Context(), job, nil)

@@ -20,7 +20,8 @@ func (st *station) followCopy(ctx context.Context) {
 		if pause = roomInterval; !sc.told || !sc.live || sc.notices == begun || l.ended(time.Now()) {
 			continue
 		}
-		asking, cancel := context.WithTimeout(st.ctx, hlsTimeout) // It outlasts ctx, so that one that starts can be stopped.
+		// It outlasts ctx, so that a recording that starts can be stopped.
+		asking, cancel := context.WithTimeout(st.ctx, hlsTimeout)
 		id, err := st.deps.Rooms.Record(asking, st.room, l.ID)
 		cancel()
 		st.lock.Lock()

@@ -25,7 +25,8 @@ func CopyName(name, node string) (_ string, changes bool) {
 	return "", false
 }
 
-// withOtherDisks returns a state with the runs that were copied from other nodes. Where two overlap, the later one counts.
+// withOtherDisks returns a state with the runs that were copied from other nodes. Where two overlap, the later
+// one counts.
 func (p *Publisher) withOtherDisks(ctx context.Context, own state) (state, error) {
 	if !p.place.OwnDisk {
 		return own, nil

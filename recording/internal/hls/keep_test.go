@@ -17,7 +17,8 @@ func TestLiveOnlyKeepsTheLatestSegments(t *testing.T) {
 		for index := range 100 {
 			if index%40 == 0 {
 				var err error
-				p, err = Claim(t.Context(), Place{Store: d.store, Directory: "d", LiveOnly: true}, testStream, Owner{Leg: 1 + index})
+				place := Place{Store: d.store, Directory: "d", LiveOnly: true}
+				p, err = Claim(t.Context(), place, testStream, Owner{Leg: 1 + index})
 				require.NoError(t, err)
 			}
 			require.NoError(t, addSegment(t, p, index))
@@ -53,7 +54,8 @@ func TestWholePlaylistHasTheRunsOfOtherDisks(t *testing.T) {
 		}
 		for _, key := range former.Keys() {
 			if name, _ := CopyName(path.Base(key), "a"); name != "" {
-				require.NoError(t, last.store.Put(t.Context(), "d/"+name, strings.NewReader(former.text(path.Base(key)))))
+				content := strings.NewReader(former.text(path.Base(key)))
+				require.NoError(t, last.store.Put(t.Context(), "d/"+name, content))
 			}
 		}
 		require.NoError(t, p.End(t.Context()))
