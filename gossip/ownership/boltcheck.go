@@ -34,12 +34,6 @@ const (
 	boltMaxPage     = 1 << 16
 )
 
-// The buckets of raft-boltdb.
-const (
-	logsBucket = "logs" // entries in MessagePack, by their index in big-endian order
-	confBucket = "conf" // the stable store
-)
-
 // boltFile reads a bbolt file page by page, and checks what it reads. bbolt itself maps the whole file into memory,
 // checks pages only when it uses them, and then panics, in part in goroutines where the panic cannot be recovered.
 type boltFile struct {
@@ -91,6 +85,16 @@ func openBolt(file *os.File) (*boltFile, error) {
 func (f *boltFile) walk(visit func(boltLeafPage) error) error {
 	f.used = make([]bool, f.end)
 	return f.tree("", f.root, nil, nil, visit)
+}
+
+// freeBytes returns the space of the pages that the latest walk has not found.
+func (f *boltFile) freeBytes() (n int64) {
+	for _, used := range f.used[min(2, len(f.used)):] {
+		if !used {
+			n += int64(f.size)
+		}
+	}
+	return n
 }
 
 // meta reads the valid meta page from the beginning of the file.

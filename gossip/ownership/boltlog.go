@@ -4,119 +4,216 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math"
 	"os"
-	"path/filepath"
 	"sync"
+	"sync/atomic"
 
+	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
 	"github.com/meridian-sfu/meridian/internal/disk"
 )
 
-// copyBatch is how many bytes a copy of the log keeps in memory.
-const copyBatch = 2 << 20
+// The buckets of the log's file.
+const (
+	logsBucket = "logs" // entries in MessagePack, by their index in big-endian order
+	confBucket = "conf" // the stable store
+)
 
-// boltLog is the log and the stable store in a bbolt file. It knows the sizes of its entries, and can replace its file
-// by a smaller one, because bbolt never gives space back. It is safe for concurrent use.
+// maxMapped is how many bytes of entries are read before their pages are released.
+const maxMapped = 4 << 20
+
+// errNoKey has the text by which Raft knows a key that is missing from the stable store.
+var errNoKey = errors.New("not found")
+
+// entryCodec writes times as all releases do.
+var entryCodec = &codec.MsgpackHandle{BasicHandle: codec.BasicHandle{TimeNotBuiltin: true}}
+
+// boltLog is the log and the stable store in a bbolt file, in the format of hashicorp/raft-boltdb. That library
+// hides its database, whose file has to shrink, and whose mapped pages must not pile up in memory. It is safe for
+// concurrent use.
 type boltLog struct {
 	path string
+	read atomic.Int64 // bytes since the pages were released
 
-	swap sync.RWMutex          // held for reading during each use of db
-	db   *raftboltdb.BoltStore // guarded by swap
+	swap sync.RWMutex // held for reading during each use of db
+	db   *bbolt.DB    // guarded by swap
 
 	mu    sync.Mutex
 	sizes logSizes // guarded by mu
 }
 
-func boltOptions() *bbolt.Options {
-	return &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType, NoFreelistSync: true}
+// openBoltDB opens or creates the file of a log. It writes nothing to an existing one.
+func openBoltDB(path string) (*bbolt.DB, error) {
+	options := &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType, NoFreelistSync: true}
+	db, err := bbolt.Open(path, 0o600, options)
+	if err != nil {
+		return nil, err
+	}
+	whole := false
+	err = db.View(func(tx *bbolt.Tx) error {
+		whole = tx.Bucket([]byte(logsBucket)) != nil && tx.Bucket([]byte(confBucket)) != nil
+		return nil
+	})
+	if err == nil && !whole {
+		err = db.Update(func(tx *bbolt.Tx) error {
+			_, logs := tx.CreateBucketIfNotExists([]byte(logsBucket))
+			_, conf := tx.CreateBucketIfNotExists([]byte(confBucket))
+			return errors.Join(logs, conf)
+		})
+	}
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return db, nil
 }
 
-func openBoltStore(path string) (*raftboltdb.BoltStore, error) {
-	return raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: boltOptions()})
+// releaseMapped takes the pages that bbolt has read out of this process's memory.
+func releaseMapped(db *bbolt.DB) {
+	_ = db.View(func(tx *bbolt.Tx) error { // The mapping stays in place during a transaction.
+		disk.ReleaseMapped(db.Info().Data, tx.Size())
+		return nil
+	})
 }
+
+// touched notes that so many bytes of the file have been read.
+func (b *boltLog) touched(bytes int) {
+	if b.read.Add(int64(bytes)) >= maxMapped {
+		b.read.Store(0)
+		b.swap.RLock()
+		defer b.swap.RUnlock()
+		releaseMapped(b.db)
+	}
+}
+
+func (b *boltLog) view(bucket string, do func(*bbolt.Bucket) error) error {
+	b.swap.RLock()
+	defer b.swap.RUnlock()
+	return b.db.View(func(tx *bbolt.Tx) error { return do(tx.Bucket([]byte(bucket))) })
+}
+
+func (b *boltLog) update(bucket string, do func(*bbolt.Bucket) error) error {
+	b.swap.RLock()
+	defer b.swap.RUnlock()
+	return b.db.Update(func(tx *bbolt.Tx) error { return do(tx.Bucket([]byte(bucket))) })
+}
+
+func bigEndian(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 // FirstIndex implements raft.LogStore.
-func (b *boltLog) FirstIndex() (uint64, error) {
-	b.swap.RLock()
-	defer b.swap.RUnlock()
-	return b.db.FirstIndex()
-}
+func (b *boltLog) FirstIndex() (uint64, error) { return b.index((*bbolt.Cursor).First) }
 
 // LastIndex implements raft.LogStore.
-func (b *boltLog) LastIndex() (uint64, error) {
-	b.swap.RLock()
-	defer b.swap.RUnlock()
-	return b.db.LastIndex()
+func (b *boltLog) LastIndex() (uint64, error) { return b.index((*bbolt.Cursor).Last) }
+
+func (b *boltLog) index(seek func(*bbolt.Cursor) (key, value []byte)) (index uint64, err error) {
+	err = b.view(logsBucket, func(logs *bbolt.Bucket) error {
+		if key, _ := seek(logs.Cursor()); key != nil {
+			index = binary.BigEndian.Uint64(key)
+		}
+		return nil
+	})
+	return index, err
 }
 
 // GetLog implements raft.LogStore.
 func (b *boltLog) GetLog(index uint64, l *raft.Log) error {
-	b.swap.RLock()
-	defer b.swap.RUnlock()
-	return b.db.GetLog(index, l)
+	defer func() { b.touched(len(l.Data) + entryOverhead) }()
+	return b.view(logsBucket, func(logs *bbolt.Bucket) error {
+		value := logs.Get(bigEndian(index))
+		if value == nil {
+			return raft.ErrLogNotFound
+		}
+		*l = raft.Log{}
+		return codec.NewDecoderBytes(value, entryCodec).Decode(l) // It copies the data.
+	})
 }
 
 // StoreLog implements raft.LogStore.
 func (b *boltLog) StoreLog(l *raft.Log) error { return b.StoreLogs([]*raft.Log{l}) }
 
 // StoreLogs implements raft.LogStore.
-func (b *boltLog) StoreLogs(logs []*raft.Log) error {
-	b.swap.RLock()
-	defer b.swap.RUnlock()
-	if err := b.db.StoreLogs(logs); err != nil {
+func (b *boltLog) StoreLogs(entries []*raft.Log) error {
+	err := b.update(logsBucket, func(logs *bbolt.Bucket) error {
+		for _, l := range entries {
+			value := make([]byte, 0, len(l.Data)+2*entryOverhead)
+			if err := codec.NewEncoderBytes(&value, entryCodec).Encode(l); err != nil {
+				return err
+			}
+			if err := logs.Put(bigEndian(l.Index), value); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
 		return err
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, l := range logs {
+	for _, l := range entries {
+		b.touched(len(l.Data) + entryOverhead) // bbolt reads the last page to append to it
+		b.mu.Lock()
 		b.sizes.add(l.Index, len(l.Data)+entryOverhead)
+		b.mu.Unlock()
 	}
 	return nil
 }
 
 // DeleteRange implements raft.LogStore.
 func (b *boltLog) DeleteRange(first, last uint64) error {
-	b.swap.RLock()
-	defer b.swap.RUnlock()
-	if err := b.db.DeleteRange(first, last); err != nil {
-		return err
+	defer b.touched(maxMapped)
+	err := b.update(logsBucket, func(logs *bbolt.Bucket) error {
+		var keys [][]byte // A cursor may skip keys after a deletion.
+		c := logs.Cursor()
+		for key, _ := c.Seek(bigEndian(first)); key != nil && binary.BigEndian.Uint64(key) <= last; key, _ = c.Next() {
+			keys = append(keys, key)
+		}
+		for _, key := range keys {
+			if err := logs.Delete(key); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.sizes.remove(first, last)
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.sizes.remove(first, last)
-	return nil
+	return err
 }
 
 // Set implements raft.StableStore.
 func (b *boltLog) Set(key, value []byte) error {
-	b.swap.RLock()
-	defer b.swap.RUnlock()
-	return b.db.Set(key, value)
+	return b.update(confBucket, func(conf *bbolt.Bucket) error { return conf.Put(key, value) })
 }
 
 // Get implements raft.StableStore.
-func (b *boltLog) Get(key []byte) ([]byte, error) {
-	b.swap.RLock()
-	defer b.swap.RUnlock()
-	return b.db.Get(key)
+func (b *boltLog) Get(key []byte) (value []byte, err error) {
+	err = b.view(confBucket, func(conf *bbolt.Bucket) error {
+		if value = bytes.Clone(conf.Get(key)); value == nil {
+			return errNoKey
+		}
+		return nil
+	})
+	return value, err
 }
 
 // SetUint64 implements raft.StableStore.
-func (b *boltLog) SetUint64(key []byte, value uint64) error {
-	b.swap.RLock()
-	defer b.swap.RUnlock()
-	return b.db.SetUint64(key, value)
-}
+func (b *boltLog) SetUint64(key []byte, value uint64) error { return b.Set(key, bigEndian(value)) }
 
 // GetUint64 implements raft.StableStore.
 func (b *boltLog) GetUint64(key []byte) (uint64, error) {
-	b.swap.RLock()
-	defer b.swap.RUnlock()
-	return b.db.GetUint64(key)
+	value, err := b.Get(key)
+	if err != nil {
+		return 0, err
+	}
+	if len(value) != 8 {
+		return 0, fmt.Errorf("the value of %s is no number", key)
+	}
+	return binary.BigEndian.Uint64(value), nil
 }
 
 // Close releases the file.
@@ -150,106 +247,4 @@ func (b *boltLog) fileSize() int64 {
 		return 0
 	}
 	return info.Size()
-}
-
-// shrink replaces the file by one without free pages. Nothing may write meanwhile.
-func (b *boltLog) shrink() error {
-	file, err := os.Open(b.path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = file.Close() }() // was only read
-	from, err := openBolt(file)
-	if err != nil {
-		return err
-	}
-	db, err := replaceLog(b.path, from, 0)
-	if db == nil {
-		return err
-	}
-	b.swap.Lock()
-	old := b.db
-	b.db = db
-	b.swap.Unlock()
-	return errors.Join(err, old.Close())
-}
-
-// replaceLog puts a new file in the place of the log, with its stable store and its entries after an index. A crash
-// leaves the old file or the new one. The result is open, and is nil exactly if the old file is still in place.
-func replaceLog(path string, from *boltFile, after uint64) (*raftboltdb.BoltStore, error) {
-	draft := path + disk.DraftExt
-	_ = os.Remove(draft) // of an earlier attempt
-	defer func() { _ = os.Remove(draft) }()
-	if err := copyLog(draft, from, after); err != nil {
-		return nil, err
-	}
-	db, err := openBoltStore(draft) // The lock is held before the file gets its name.
-	if err != nil {
-		return nil, err
-	}
-	// The new file is complete if the old one is: see recovery.go.
-	mark, err := db.Get(completeKey)
-	switch {
-	case errors.Is(err, raftboltdb.ErrKeyNotFound):
-		err = nil
-	case err != nil:
-	case string(mark) == fileID(path):
-		err = db.Set(completeKey, []byte(fileID(draft)))
-	default:
-		err = db.Set(completeKey, []byte(incomplete))
-	}
-	if err == nil {
-		err = os.Rename(draft, path)
-	}
-	if err != nil {
-		return nil, errors.Join(err, db.Close())
-	}
-	return db, disk.SyncDir(filepath.Dir(path))
-}
-
-// copyLog writes a new file with the stable store of a log, and its entries after an index.
-func copyLog(path string, from *boltFile, after uint64) error {
-	options := boltOptions()
-	options.NoSync, options.NoGrowSync = true, true
-	db, err := bbolt.Open(path, 0o600, options)
-	if err != nil {
-		return err
-	}
-	type pair struct {
-		bucket     string
-		key, value []byte
-	}
-	var batch []pair
-	size := 0
-	flush := func() error {
-		defer func() { batch, size = nil, 0 }()
-		return db.Update(func(tx *bbolt.Tx) error {
-			for _, p := range batch {
-				bucket, err := tx.CreateBucketIfNotExists([]byte(p.bucket))
-				if err == nil {
-					err = bucket.Put(p.key, p.value)
-				}
-				if err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
-	err = from.walk(func(leaf boltLeafPage) error {
-		for i, key := range leaf.keys {
-			if leaf.bucket != logsBucket || binary.BigEndian.Uint64(key) > after {
-				batch = append(batch, pair{leaf.bucket, bytes.Clone(key), bytes.Clone(leaf.values[i])})
-				size += len(leaf.values[i])
-			}
-		}
-		if size < copyBatch {
-			return nil
-		}
-		return flush()
-	})
-	if err == nil {
-		err = errors.Join(flush(), db.Sync())
-	}
-	return errors.Join(err, db.Close())
 }

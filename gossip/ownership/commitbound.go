@@ -8,7 +8,8 @@ import "github.com/hashicorp/raft"
 const (
 	// commandsInFlight are those in Ownership.committed, the one that commitLoop waits for, and that of proposeLoop.
 	commandsInFlight = maxInFlight + 2
-	// barriersInFlight has a wide margin: spreadLoop and mayReassign wait for theirs, applyStep for the entry next to it.
+	// barriersInFlight has a wide margin: spreadLoop and mayReassign wait for theirs, applyStep for the entry next
+	// to it.
 	barriersInFlight = 8
 )
 

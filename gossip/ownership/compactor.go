@@ -105,7 +105,8 @@ func (c *compactor) outdated() bool {
 	if index <= c.latest.Index {
 		return false
 	}
-	return c.latest.Size > staleAt+live*3/2 || index-c.latest.Index >= c.threshold && time.Since(c.takenAt) >= smallLogAfter
+	many := index-c.latest.Index >= c.threshold && time.Since(c.takenAt) >= smallLogAfter
+	return many || c.latest.Size > staleAt+live*3/2
 }
 
 func (c *compactor) snapshot() raft.SnapshotMeta {
@@ -173,8 +174,9 @@ func (c *compactor) overfull() error {
 
 // admitEntries prepares a leader's request, and returns when the log has room for it.
 //
-// A repeated request may begin before the snapshot. Raft would refuse it for want of the preceding entry, and the leader
-// would go further back for ever. What the snapshot covers is committed, and so matches the log of any later leader.
+// A repeated request may begin before the snapshot. Raft would refuse it for want of the preceding entry, and the
+// leader would go further back for ever. What the snapshot covers is committed, and so matches the log of any later
+// leader.
 func (c *compactor) admitEntries(ctx context.Context, req *raft.AppendEntriesRequest) {
 	var bytes int64
 	for _, l := range req.Entries {

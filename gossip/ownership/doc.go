@@ -23,15 +23,15 @@
 //
 // # Disk and memory
 //
-// Both follow the live data, at any rate of writes. The compactor takes snapshots and trims the log by bytes, replaces a file that has
-// become too long, and holds entries back while it lags, on followers too (compactor.go). A start reads the log page by page, and
-// compacts a large one before Raft runs, even on a full disk (offline.go).
+// Both follow the live data, at any rate of writes. The compactor takes snapshots and trims the log by bytes,
+// replaces a file that has become too long, and holds entries back while it lags, on followers too (compactor.go). A
+// start reads the log page by page, and compacts a large one before Raft runs, even on a full disk (offline.go).
 //
 // # Projects
 //
-// The leader queues commands by project and kind, and gives each queue the same bytes (fairqueue.go). It refuses a command by which a
-// project would exceed its share of the table (usage.go). Records have no project: their queues are by the first part of the key, and their
-// writers limit what one project stores.
+// The leader queues commands by project and kind, and gives each queue the same bytes (fairqueue.go). It refuses a
+// command by which a project would exceed its share of the table (usage.go). Records have no project: their queues
+// are by the first part of the key, and their writers limit what one project stores.
 //
 // # Founding a group, and meeting another
 //
@@ -74,12 +74,12 @@
 //
 // # Units and limits
 //
-//   - 200,000 rooms. Names are limited by package mesh. Settings: 516 KiB per room. Those above 2 KiB have 256 MiB in total, and
-//     32 MiB for each project but the default one. Whole entries have 320 MiB and 64 MiB.
+//   - 200,000 rooms. Names are limited by package mesh. Settings: 516 KiB per room. Those above 2 KiB have 256 MiB
+//     in total, and 32 MiB for each project but the default one. Whole entries have 320 MiB and 64 MiB.
 //   - 4096 records of 64 KiB each.
 //   - 20,000 uses of join tokens, forgotten a day after the token expired.
-//   - Requests and frames are little larger than the settings of one room. A watcher that is 1024 changes or 8 MiB more than the table behind receives the whole
-//     table again.
+//   - Requests and frames are little larger than the settings of one room.
+//   - A watcher that is 1024 changes behind, or 8 MiB more than the table has, receives the whole table again.
 //   - A lost leader is replaced after Config.SuccessionAfter and one and a half to two round trips (succession.go). If a second voter
 //     has just failed, Raft's own election takes one to three seconds.
 //

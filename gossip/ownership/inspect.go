@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
@@ -19,6 +20,7 @@ type logScan struct {
 	last      uint64            // index of the last entry; 0 if there is none
 	sizes     logSizes
 	committed commitBound
+	buffer    entryBuffer
 	sum       uint64 // boltFile.sum
 }
 
@@ -40,7 +42,8 @@ func (s *store) inspect(patience time.Duration) (*logScan, error) {
 	if err != nil {
 		return nil, s.explain(path, err)
 	}
-	if s.hasState = found.last > 0 || found.conf[termKey] != "" && found.conf[termKey] != noTerm || s.snapshot.Index > 0; !s.hasState {
+	hasTerm := found.conf[termKey] != "" && found.conf[termKey] != string(bigEndian(0))
+	if s.hasState = hasTerm || found.last > 0 || s.snapshot.Index > 0; !s.hasState {
 		return found, nil
 	}
 	if s.cluster = found.conf[string(clusterKey)]; s.cluster == "" {
@@ -52,9 +55,6 @@ func (s *store) inspect(patience time.Duration) (*logScan, error) {
 	}
 	return found, nil
 }
-
-// noTerm is the term 0, which Raft stores at its first start.
-const noTerm = "\x00\x00\x00\x00\x00\x00\x00\x00"
 
 // checkSnapshot finds the latest snapshot, and reads it.
 func (s *store) checkSnapshot() error {
@@ -129,23 +129,27 @@ func (s *store) scanEntry(found *logScan, key, value []byte) error {
 		return fmt.Errorf("its log goes on at entry %d, and no valid snapshot in %s covers the entries before",
 			index, filepath.Join(s.dir, snapshotsDir))
 	}
-	l, err := decodeEntry(key, value)
+	l, err := found.buffer.decode(key, value)
 	if err == nil {
 		found.committed.note(l)
 	}
 	return err
 }
 
-// decodeEntry returns an entry as raft-boltdb stores it.
-func decodeEntry(key, value []byte) (l *raft.Log, err error) {
+// entryBuffer holds the data of one entry at a time, so that a pass over a large log makes no garbage.
+type entryBuffer []byte
+
+// decode returns a stored entry, and checks it. The entry is valid until the next call.
+func (b *entryBuffer) decode(key, value []byte) (l *raft.Log, err error) {
 	index := binary.BigEndian.Uint64(key)
 	defer func() {
 		if p := recover(); p != nil { // go-msgpack and raft.DecodeConfiguration panic on unexpected bytes
 			err = fmt.Errorf("entry %d cannot be read: %v", index, p)
 		}
 	}()
-	l = new(raft.Log)
-	if err := codec.NewDecoderBytes(value, &codec.MsgpackHandle{}).Decode(l); err != nil {
+	*b = slices.Grow((*b)[:0], len(value))
+	l = &raft.Log{Data: *b}
+	if err := codec.NewDecoderBytes(value, entryCodec).Decode(l); err != nil {
 		return nil, fmt.Errorf("entry %d: %w", index, err)
 	}
 	if l.Index != index || l.Type > raft.LogConfiguration {

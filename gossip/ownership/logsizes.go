@@ -2,7 +2,7 @@ package ownership
 
 import "sort"
 
-// entryOverhead is about what raft-boltdb stores with the data of an entry.
+// entryOverhead is about what is stored with the data of an entry.
 const entryOverhead = 80
 
 // logSizes has the space that each entry of the log takes on disk, from the latest gap on. The zero value is empty.

@@ -16,10 +16,10 @@ import (
 	"github.com/meridian-sfu/meridian/internal/disk"
 )
 
-// On a full disk, the space for a snapshot has to come from the log itself. So its pages move, compressed, into a second
-// file, and holes are punched where they were. A page is punched only when its frame is synced, so at any time the two
-// files together are the log. The second one is named after the checksum of the log's meta page, and is removed when the
-// log has been replaced. It is a sequence of frames, of which the last may be torn:
+// On a full disk, the space for a snapshot has to come from the log itself. So its pages move, compressed, into a
+// second file, and holes are punched where they were. A page is punched only when its frame is synced, so at any
+// time the two files together are the log. The second one is named after the checksum of the log's meta page, and is
+// removed when the log has been replaced. It is a sequence of frames, of which the last may be torn:
 //
 //	│ CRC-32 of the rest 4 │ page ID 8 │ length of the page 4 │ length of the data 4 │ data: the page in DEFLATE │
 const (
@@ -152,7 +152,8 @@ func newMover(log *os.File, pages *boltFile) (*mover, error) {
 	for id := range pages.moved.frames { // A crash may have come before their holes.
 		m.written = append(m.written, id)
 	}
-	if err := errors.Join(pages.moved.file.Truncate(pages.moved.end), disk.SyncDir(filepath.Dir(log.Name()))); err != nil {
+	err = errors.Join(pages.moved.file.Truncate(pages.moved.end), disk.SyncDir(filepath.Dir(log.Name())))
+	if err != nil {
 		return nil, err
 	}
 	return m, m.flush()

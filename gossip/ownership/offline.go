@@ -33,10 +33,11 @@ const (
 
 // offline is one compaction before Raft starts.
 type offline struct {
-	store *store
-	file  *os.File
-	pages *boltFile
-	upTo  uint64 // the last entry that the new snapshot covers
+	store  *store
+	file   *os.File
+	pages  *boltFile
+	buffer entryBuffer
+	upTo   uint64 // the last entry that the new snapshot covers
 
 	fsm     *fsm
 	meta    raft.SnapshotMeta // of the new snapshot
@@ -85,7 +86,8 @@ func (s *store) compactOffline(found *logScan, log *slog.Logger) (*boltLog, erro
 		log.Warn("the raft log could not be compacted: free some space", "dir", s.dir, "err", err)
 		return nil, s.checkSnapshot()
 	}
-	return nil, fmt.Errorf("ownership: %s could not be compacted: free some space, then start the node again (%w)", path, err)
+	return nil, fmt.Errorf("ownership: %s could not be compacted: free some space, then start the node again (%w)",
+		path, err)
 }
 
 func (c *offline) run(found *logScan) (*boltLog, error) {
@@ -129,7 +131,7 @@ func (c *offline) replay() error {
 			if binary.BigEndian.Uint64(key) <= c.store.snapshot.Index {
 				continue
 			}
-			l, err := decodeEntry(key, leaf.values[i])
+			l, err := c.buffer.decode(key, leaf.values[i])
 			if err != nil {
 				return err
 			}
@@ -165,10 +167,12 @@ func (c command) value() string { return c.settings + c.record.Data }
 // makeRoom frees the space of the entries up to c.upTo. It does nothing unless that gives so many bytes.
 func (c *offline) makeRoom(need int64) error {
 	if c.pages.moved == nil {
-		gain := int64(c.pages.end * c.pages.size)
+		gain := c.pages.freeBytes()
 		err := c.pages.walk(func(leaf boltLeafPage) error {
-			kept, _ := c.strip(leaf)
-			gain -= int64(kept)
+			if gain < need {
+				kept, _ := c.strip(leaf)
+				gain += int64(len(leaf.page) - kept)
+			}
 			return nil
 		})
 		if err != nil || gain < need {
@@ -199,7 +203,7 @@ func (c *offline) strip(leaf boltLeafPage) (kept int, worth bool) {
 	for i, key := range leaf.keys {
 		stored := leaf.values[i]
 		kept += len(stored)
-		l, err := decodeEntry(key, stored)
+		l, err := c.buffer.decode(key, stored)
 		if err != nil || l.Index > c.upTo || l.Type != raft.LogCommand {
 			continue
 		}
@@ -225,7 +229,8 @@ func (c *offline) writeSnapshot() error {
 	}
 	_, addresses := raft.NewInmemTransport(raft.ServerAddress(c.store.self))
 	m := c.meta
-	sink, err := c.store.snapshots.Create(raft.SnapshotVersionMax, m.Index, m.Term, m.Configuration, m.ConfigurationIndex, addresses)
+	sink, err := c.store.snapshots.Create(raft.SnapshotVersionMax,
+		m.Index, m.Term, m.Configuration, m.ConfigurationIndex, addresses)
 	if err == nil {
 		err = (&fsmSnapshot{table: c.fsm.table}).Persist(sink)
 	}

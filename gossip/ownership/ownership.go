@@ -281,6 +281,10 @@ func (o *Ownership) raftConfig() *raft.Config {
 	c.BatchApplyCh = true // combines log entries that arrive during a disk write into the next write
 	// Raft counts entries, whatever their size. The compactor takes the snapshots and trims the log in its place.
 	c.SnapshotInterval, c.TrailingLogs = never, math.MaxUint64
+	if o.store.bolt.bytes() > holdAt+o.store.snapshot.Size/2 {
+		// Release 0.4 has left many large entries that may not be committed. Raft reads them in batches of this size.
+		c.MaxAppendEntries /= 4
+	}
 	c.ShutdownOnRemove = false // a removed voter continues as a watcher and may be chosen again
 	c.Logger = newHCLog(o.log)
 	return c

@@ -19,7 +19,8 @@ const (
 
 	// Large commands wait while so many bytes of them are not committed, because a small one cannot overtake those.
 	maxLargeInFlight = 2 << 20
-	// While a server is more than maxLagBytes behind, large commands get laggingRate bytes a second, so that it catches up.
+	// While a server is more than maxLagBytes behind, large commands get laggingRate bytes a second, so that it
+	// catches up.
 	maxLagBytes = 4 << 20
 	laggingRate = 1 << 20
 )

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protodelim"
@@ -103,15 +104,16 @@ func TestRecordsReachWatchersAndOutliveTheLog(t *testing.T) {
 func TestUpdatesOfOneNodeTakeTurns(t *testing.T) {
 	inFleet(t, "follower", "abc", func(t *testing.T, f *fleet) {
 		const updates = 100
-		n, before := f.up["b"], f.up["b"].Status().Applied
+		n := f.up["b"]
 		var writers sync.WaitGroup
 		for range updates {
 			writers.Go(func() {
-				assert.NoError(t, n.Update(t.Context(), "list", func(data string) (string, error) { return data + "x", nil }))
+				add := func(data string) (string, error) { return data + "x", nil }
+				assert.NoError(t, n.Update(t.Context(), "list", add))
 			})
 		}
 		writers.Wait()
 		require.Len(t, n.Record("list").Data, updates)
-		require.LessOrEqual(t, n.Status().Applied-before, uint64(2*updates+1), "each has a command and a barrier")
+		require.Zero(t, testutil.ToFloat64(f.up["a"].m.commands.WithLabelValues(opPut.String(), outcomeStale.String())))
 	})
 }

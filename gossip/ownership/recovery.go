@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -42,7 +41,7 @@ func (s *store) loadRecovering() error {
 		return nil
 	}
 	mark, err := s.bolt.Get(completeKey)
-	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
+	if errors.Is(err, errNoKey) {
 		_ = s.setRecovering(false) // on a full disk, the next start marks it
 		return nil
 	}

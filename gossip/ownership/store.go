@@ -102,7 +102,7 @@ func (s *store) openLog(log *slog.Logger) (*boltLog, error) {
 			return compacted, err
 		}
 	}
-	db, err := openBoltStore(path)
+	db, err := openBoltDB(path)
 	if err == nil && id != "" && id != fileID(path) { // another process has replaced the file that was locked
 		err = errors.Join(bolterrors.ErrTimeout, db.Close())
 	}

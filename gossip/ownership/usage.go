@@ -26,7 +26,8 @@ func loadOf(e Entry) load {
 	if e.Room == "" {
 		return load{}
 	}
-	return load{1, counted(e.Settings), entryBytes + len(e.Room) + len(e.ID) + len(e.Owner) + len(e.ConfigDigest) + len(e.Settings)}
+	names := len(e.Room) + len(e.ID) + len(e.Owner) + len(e.ConfigDigest)
+	return load{1, counted(e.Settings), entryBytes + names + len(e.Settings)}
 }
 
 func (l load) plus(m load) load { return load{l.rooms + m.rooms, l.long + m.long, l.bytes + m.bytes} }
@@ -94,8 +95,8 @@ func (e spaceError) Error() string { return string(e) }
 // Is reports whether target is ErrTableFull.
 func (e spaceError) Is(target error) bool { return target == ErrTableFull }
 
-// checkShare returns an error if a project with a load may not grow, in a table with the load all. A project gets at most
-// as much as remains free. The default one gets seven times that, and everything while it is alone.
+// checkShare returns an error if a project with a load may not grow, in a table with the load all. A project gets at
+// most as much as remains free. The default one gets seven times that, and everything while it is alone.
 func checkShare(p mesh.Project, own, all, growth load, multiTenant bool) error {
 	for _, r := range []struct {
 		what             string
@@ -105,7 +106,7 @@ func checkShare(p mesh.Project, own, all, growth load, multiTenant bool) error {
 	}{
 		{"open rooms", own.rooms, all.rooms, growth.rooms, MaxEntries, MaxEntries, 1},
 		{"MiB of room metadata", own.long, all.long, growth.long, maxAllSettings, maxOfProject, 1 << 20},
-		{"MiB of rooms with their metadata", own.bytes, all.bytes, growth.bytes, maxAllBytes, maxBytesOfProject, 1 << 20},
+		{"MiB of rooms and metadata", own.bytes, all.bytes, growth.bytes, maxAllBytes, maxBytesOfProject, 1 << 20},
 	} {
 		limit := max(r.total-(r.all-r.own), 0) // what the other projects leave
 		switch {
@@ -115,7 +116,8 @@ func checkShare(p mesh.Project, own, all, growth load, multiTenant bool) error {
 			limit -= limit / 8
 		}
 		if r.growth > 0 && r.own+r.growth > limit {
-			return spaceError(fmt.Sprintf("project %s has space for %d %s, and that is used up", p, limit/r.unit, r.what))
+			return spaceError(fmt.Sprintf("project %s has space for %d %s, and that is used up",
+				p, limit/r.unit, r.what))
 		}
 	}
 	return nil

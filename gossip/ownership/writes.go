@@ -26,7 +26,7 @@ type guardedStore struct {
 	raft.StableStore
 	failure   atomic.Pointer[writeFailure] // nil unless the latest entries were not stored
 	truncated chan struct{}                // closed when errTruncated applies
-	overfull  func() error                 // refuses entries while the log cannot be compacted; guarded by mu; may be nil
+	overfull  func() error                 // guarded by mu; see compactor.overfull; may be nil
 
 	mu    sync.Mutex   // held during a write
 	term  uint64       // guarded by mu; waits to be stored unless 0

@@ -7,7 +7,8 @@
 // Check examines the file system of a folder, and creates a small file there for a moment, because this is the only way to notice a
 // quota. CheckRoom tells whether a large file fits. ForeignToRoot tells a command whether the node could read what it writes. CheckLinks
 // comes before such a write, and GiveToOwner after it. Replace writes a file atomically.
-// Locked tells whether another process holds a file, and TryLock holds it. PunchHole frees a part of a file.
+// Locked tells whether another process holds a file, and TryLock holds it. PunchHole frees a part of a file,
+// and ReleaseMapped the memory of a mapped one.
 //
 // # Goroutines
 //

@@ -24,12 +24,15 @@ type writeLane struct {
 }
 
 // awaitTurn waits until a write may be sent. The caller calls release when it has the answer.
-func (d *Directory) awaitTurn(ctx context.Context, to mesh.NodeID, name mesh.RoomName, req *pb.Request) (release func(), err error) {
-	return d.writes.Take(ctx, writeLane{name.Project(), to}, max(proto.Size(req), maxWriteBytes/maxWrites), maxWriteBytes)
+func (d *Directory) awaitTurn(
+	ctx context.Context, to mesh.NodeID, name mesh.RoomName, req *pb.Request,
+) (release func(), err error) {
+	weight := max(proto.Size(req), maxWriteBytes/maxWrites)
+	return d.writes.Take(ctx, writeLane{name.Project(), to}, weight, maxWriteBytes)
 }
 
-// hasRoomFor reports whether a project may open another room here. Beyond the limit, half as many again are reserved for
-// projects that have less than a twentieth of it. d.mu must be held.
+// hasRoomFor reports whether a project may open another room here. Beyond the limit, half as many again are reserved
+// for projects that have less than a twentieth of it. d.mu must be held.
 func (d *Directory) hasRoomFor(p mesh.Project, limit int) bool {
 	return len(d.rooms) < limit || len(d.rooms) < limit+limit/2 && d.roomsOf[p] < limit/20
 }

@@ -9,8 +9,9 @@ import (
 	"github.com/meridian-sfu/meridian/node/directory/wire"
 )
 
-// This file refuses a write for which the room's project has no space in the ownership table, before it takes effect.
-// Of concurrent writes that each seem to fit, the table refuses some. Those are undone, repeated, and then refused here.
+// This file refuses a write for which the room's project has no space in the ownership table, before it takes
+// effect. Of concurrent writes that each seem to fit, the table refuses some. Those are undone, repeated, and then
+// refused here.
 
 // SpaceChecker is an optional extension of Owners: a table that limits what a project stores.
 type SpaceChecker interface {

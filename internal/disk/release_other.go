@@ -9,3 +9,6 @@ import (
 
 // PunchHole returns errors.ErrUnsupported on this system.
 func PunchHole(*os.File, int64, int64) error { return errors.ErrUnsupported }
+
+// ReleaseMapped does nothing on this system.
+func ReleaseMapped(uintptr, int64) {}
