@@ -42,7 +42,7 @@ type processes struct {
 type process struct {
 	id               mesh.NodeID
 	url, config, log string
-	program          string
+	program, dataDir string
 	child            *osprocess.Child // latest process; nil before the first
 
 	inService atomic.Bool  // new connections and requests may go to it
@@ -50,6 +50,14 @@ type process struct {
 }
 
 func startProcesses(t *testing.T, program, webhook string, regions ...mesh.Region) *processes {
+	return startProcessesOn(t, t.TempDir, program, webhook, regions...)
+}
+
+// startProcessesOn gives each node the data directory that disk returns. webhook may be empty.
+func startProcessesOn(t *testing.T, disk func() string, program, webhook string, regions ...mesh.Region) *processes {
+	if webhook != "" {
+		webhook = fmt.Sprintf("{url: %q}", webhook)
+	}
 	ca, err := meshnet.NewCA("test mesh", time.Hour)
 	require.NoError(t, err)
 	dir := t.TempDir()
@@ -59,7 +67,8 @@ func startProcesses(t *testing.T, program, webhook string, regions ...mesh.Regio
 	for i, id := range nodeNames(regions) {
 		cfg := testConfig(t, ca, dir, regions[i], id)
 		n := &process{
-			id: id, url: "http://" + cfg.HTTP.Listen.String(), config: filepath.Join(dir, string(id)+".yaml"),
+			dataDir: disk(),
+			id:      id, url: "http://" + cfg.HTTP.Listen.String(), config: filepath.Join(dir, string(id)+".yaml"),
 			log: filepath.Join(cmp.Or(os.Getenv("MERIDIAN_TEST_LOGS"), dir), string(id)+".log"),
 		}
 		require.NoError(t, os.WriteFile(n.log, nil, 0o600))
@@ -70,10 +79,10 @@ keys: {%s: %s}
 mesh: {listen: %s, bootstrap: %t, seeds: [%s], ca: %q, cert: %q, key: %q}
 http: {listen: %s, url: "ws://%[13]s", admin_token: %s, open_status: true, tls: {mode: plain}}
 media: {udp_port: %d, tcp_port: 0, addresses: [127.0.0.1], include_loopback: true}
-webhooks: [{url: %q}]
+webhooks: [%s]
 calls: {ring_for: 5m, rings_per_minute: 1000}
 recording: {storage: {folder: %q}}
-`, id, regions[i], patience(t), cfg.DataDir, testKey, testSecret,
+`, id, regions[i], patience(t), n.dataDir, testKey, testSecret,
 			cfg.Mesh.Listen, i == 0, strings.Join(seeds, ", "), cfg.Mesh.CAFile, cfg.Mesh.CertFile, cfg.Mesh.KeyFile,
 			cfg.HTTP.Listen, testAdminToken, freePort(t), webhook, m.recordings), 0o600))
 		seeds = append(seeds, cfg.Mesh.Listen.String())
