@@ -18,10 +18,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/bbolt"
 
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -81,9 +81,11 @@ func testDataFolder(t *testing.T, folder string) {
 
 // passForTheOriginal removes the mark by which a node knows that its log is a copy, and would wait for other nodes.
 func passForTheOriginal(t *testing.T, name string) {
-	log, err := raftboltdb.NewBoltStore(name)
+	log, err := bbolt.Open(name, 0o600, nil)
 	require.NoError(t, err)
-	require.NoError(t, log.Set([]byte("meridian-log-complete"), nil))
+	require.NoError(t, log.Update(func(tx *bbolt.Tx) error {
+		return tx.Bucket([]byte("conf")).Delete([]byte("meridian-log-complete"))
+	}))
 	require.NoError(t, log.Close())
 }
 

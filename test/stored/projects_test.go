@@ -60,10 +60,10 @@ func (c client) askProject(a answers, found map[string]any) {
 	c = c.as(a.Project.Valid)
 	found["project's user"] = c.backend("GET /v1/users/alice/export", "")["user"]
 	found["project's egress"] = c.twirp("Egress/ListEgress", `{}`)
-	found["project's download"] = c.download("sale")
 
 	days := fmt.Sprintf("?from=%s&to=%s", a.Stopped.AddDate(0, 0, -1).Format(time.DateOnly), a.Stopped.Format(time.DateOnly))
 	found["usage"] = string(c.must("GET "+shop+"/usage"+days+"&format=csv", adminToken, ""))
+	found["project's download"] = c.download("sale") // only now, because it counts as usage
 	sessions := c.admin("GET /v1/sessions?room=standup")["sessions"].([]any)
 	require.NotEmpty(c.t, sessions)
 	timeline := c.admin(fmt.Sprint("GET /v1/sessions/", sessions[0].(map[string]any)["session"]))
