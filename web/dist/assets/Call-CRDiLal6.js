@@ -1,0 +1,1 @@
+export{t as default}from"./Call-Beb_o78h.js";
