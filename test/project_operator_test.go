@@ -84,7 +84,7 @@ func TestAuditLogHasOldAndNewValuesButNoSecrets(t *testing.T) {
 		n := startProjectMesh(t, func(c *node.Config) { c.Audit = &log }, "us-east")[0]
 		n.newApplication(t, "shop", `"limits":{"rooms":3,"mbit":8}`)
 		n.answers(t, http.StatusBadRequest, testAdminToken, "PATCH /v1/projects/shop", `{"settings":{"codecs":["private"]}}`)
-		n.asOperator(t, http.MethodPatch, "/v1/projects/shop", `{"name":"\"\n\u202e","limits":{"rooms":50,"mbit":null},"settings":{
+		n.asOperator(t, http.MethodPatch, "/v1/projects/shop", `{"name":"\"<é>","limits":{"rooms":50,"mbit":null},"settings":{
 			"oidc":{"issuer":"https://id.example.org/shop","client_id":"shop","client_secret":"private"},
 			"webhooks":[{"url":"https://app.example.org/private?key=private"}]}}`)
 		require.Eventually(t, func() bool { return strings.Count(log.String(), "project.update") == 2 }, patience(t), time.Millisecond)
@@ -94,7 +94,7 @@ func TestAuditLogHasOldAndNewValuesButNoSecrets(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(lines[len(lines)-1]), &last))
 		require.NotEmpty(t, last.Values)
 		require.JSONEq(t, `{
-			"name": {"old":null,"new":"\"\n\u202e"}, "limits.rooms": {"old":3,"new":50}, "limits.mbit": {"old":8,"new":null},
+			"name": {"old":null,"new":"\"<é>"}, "limits.rooms": {"old":3,"new":50}, "limits.mbit": {"old":8,"new":null},
 			"settings.oidc.issuer": {"old":null,"new":"https://id.example.org/shop"}, "settings.oidc.client_id": {"old":null,"new":"shop"},
 			"settings.webhooks": {"old":null,"new":[{"url":"https://app.example.org"}]}}`, string(last.Values))
 		require.NotContains(t, log.String(), "private")

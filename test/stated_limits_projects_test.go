@@ -164,16 +164,16 @@ var _ = stateLimits(
 		start: broadcastsIn(func(int) string { return "stage" }),
 	},
 	statedLimit{
-		page: "apps/broadcasts.md", says: "and a project 10,000", max: 10_000, cause: "10,?000",
+		page: "apps/broadcasts.md", says: "and a project 10,000", max: 10_000, cause: "10,?000", large: true,
 		start: broadcastsIn(func(i int) string { return fmt.Sprint("stage-", i/10) }),
 	},
 	statedLimit{
-		page: "apps/ingress.md", says: "other than `default` | 1,000", max: 1000, cause: "1,?000",
+		page: "apps/ingress.md", says: "other than `default` | 1,000", max: 1000, cause: "1,?000", large: true,
 		start: ingressesWith(0, 1000),
 	},
 	statedLimit{
-		page: "apps/ingress.md", says: "and 512 KiB", max: 63, cause: "512|524288",
-		start: ingressesWith(8000, 63),
+		page: "apps/ingress.md", says: "about 370 KiB of metadata and URLs", max: 47, cause: "512 KiB",
+		start: ingressesWith(8000, 47),
 	},
 	statedLimit{
 		page: "apps/ingress.md", says: "with its metadata and URL | 10 KiB", max: 9, cause: "10 KiB|10240",

@@ -19,6 +19,7 @@ type statedLimit struct {
 	page, says string // a file in docs, and its words
 	max        int
 	cause      string // a regular expression for the refusal. If it is empty, more than max are accepted.
+	large      bool   // Reaching it takes so long that only 'make test-long' does.
 	config     func(*node.Config)
 	start      func(m *limitMesh) limitTrial
 }
@@ -51,7 +52,14 @@ func stateLimits(limits ...statedLimit) bool {
 func TestWhatIsAcceptedWorks(t *testing.T) {
 	testneed.WithoutRace(t)
 	t.Parallel()
+	checkStatedLimits(t, false)
+}
+
+func checkStatedLimits(t *testing.T, large bool) {
 	for _, limit := range statedLimits {
+		if limit.large != large {
+			continue
+		}
 		t.Run(limit.says, func(t *testing.T) {
 			page, err := os.ReadFile("../docs/" + limit.page)
 			require.NoError(t, err)

@@ -81,6 +81,7 @@ var refusalForms = map[string]map[string]refusalForm{
 		"invalidRequest": {part: "operators", status: http.StatusBadRequest, columns: []int{0, 1}},
 		"forbid":         {part: "edges", status: http.StatusForbidden, columns: []int{0, 1}},
 		"map[string]int": {}, // see twirpCodes
+		"outcomeOf":      {}, // for the audit log
 	},
 	"calls": {
 		"Refusal": {part: "calls", columns: []int{1}},
