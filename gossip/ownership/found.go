@@ -10,9 +10,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// groupMentionWait is how long a node waits for gossip after another node has mentioned a group.
-const groupMentionWait = 15 * time.Second
-
 // awaits returns what this node waits for before it may found a group, or "" if it may do so now.
 func (o *Ownership) awaits(ctx context.Context, members []mesh.NodeInfo, since time.Duration) string {
 	if !o.cfg.Bootstrap {
@@ -24,10 +21,11 @@ func (o *Ownership) awaits(ctx context.Context, members []mesh.NodeInfo, since t
 		}
 	}
 	o.mu.Lock()
-	caller, called := o.member.mentionedBy, o.member.mentionedAt
+	caller := o.member.mentionedBy
 	o.mu.Unlock()
-	if !called.IsZero() && time.Since(called) < groupMentionWait {
-		return fmt.Sprintf("gossip to find the mesh of %s, which mentioned its group", caller)
+	if caller != "" {
+		return fmt.Sprintf("gossip to find the mesh of %s, which mentioned its group. "+
+			"If that mesh is permanently lost, stop this node and remove %s", caller, o.groupPath())
 	}
 	if since < o.cfg.BootstrapWait {
 		return "an existing mesh to find this node, before it starts one"
@@ -58,8 +56,10 @@ func (o *Ownership) heard(from mesh.NodeID, cluster string) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.member.cluster == "" {
-		o.member.mentionedBy, o.member.mentionedAt = from, time.Now()
+	if o.member.cluster == "" && o.member.mentionedBy == "" {
+		o.member.mentionedBy = from
+		// It has to outlast a restart. On a disk that cannot store it, no group can be founded either.
+		_ = o.writeGroupFile(remembered{MentionedBy: from})
 	}
 }
 

@@ -74,7 +74,6 @@ type membership struct {
 	leaving     bool        // this node is about to leave its group
 	joins       string      // the group to join next, until Raft runs again
 	mentionedBy mesh.NodeID // node that mentioned a group while this node knew none
-	mentionedAt time.Time   // time of that
 }
 
 // watch is what this node learns about its group from others.

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // groupFile names the group and its voters, also on a node without a log. Otherwise watchers that start before the voters would found
@@ -21,13 +22,18 @@ type remembered struct {
 	Voters  []string `json:"voters"`
 	Term    uint64   `json:"term"` // with Index, groupInfo.asOf
 	Index   uint64   `json:"index"`
+
+	MentionedBy mesh.NodeID `json:"mentioned_by,omitempty"` // see membership; the only field while no group is known
 }
 
 // recall reads groupFile, before Run. Without a valid one the node learns its group from the others.
 func (o *Ownership) recall() {
 	var m remembered
-	text, err := os.ReadFile(filepath.Join(o.cfg.DataDir, groupFile))
-	if err != nil || json.Unmarshal(text, &m) != nil || m.Cluster == "" || o.member.bound != "" && o.member.bound != m.Cluster {
+	text, err := os.ReadFile(o.groupPath())
+	if err != nil || json.Unmarshal(text, &m) != nil {
+		return
+	}
+	if o.member.mentionedBy = m.MentionedBy; m.Cluster == "" || o.member.bound != "" && o.member.bound != m.Cluster {
 		return
 	}
 	o.remembered, o.member.cluster = m, m.Cluster
@@ -41,7 +47,17 @@ func (o *Ownership) remember(r *raft.Raft) {
 	if len(m.Voters) == 0 || m.Cluster == o.remembered.Cluster && slices.Equal(m.Voters, o.remembered.Voters) {
 		return
 	}
-	if text, err := json.Marshal(m); err == nil && disk.Replace(filepath.Join(o.cfg.DataDir, groupFile), text, 0o600) == nil {
+	if o.writeGroupFile(m) == nil {
 		o.remembered = m
 	}
+}
+
+func (o *Ownership) groupPath() string { return filepath.Join(o.cfg.DataDir, groupFile) }
+
+func (o *Ownership) writeGroupFile(m remembered) error {
+	text, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	return disk.Replace(o.groupPath(), text, 0o600)
 }
