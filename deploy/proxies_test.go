@@ -167,7 +167,7 @@ func joinWithLongToken(t *testing.T, client *http.Client) {
 // knowsTheClient makes a change and checks the audit log: it must show the client's real address, whatever the client claims.
 func knowsTheClient(t *testing.T, client *http.Client, node *testhosts.Node, address string) {
 	t.Helper()
-	access, err := token.Mint(testhosts.Key, testhosts.Secret, token.Claims{Identity: "backend", Grant: token.Grant{RoomCreate: true}}, time.Hour, time.Now())
+	access, err := token.Mint(testhosts.Key, testhosts.Secret, token.Claims{Grant: token.Grant{RoomCreate: true}}, time.Hour, time.Now())
 	require.NoError(t, err)
 	backend := apiclient.Client{HTTP: client, Base: "https://" + proxyName, Token: access, Header: http.Header{"X-Forwarded-For": {"198.51.100.7"}}}
 	res, err := backend.Do(t.Context(), http.MethodPost, "/twirp/livekit.RoomService/CreateRoom", `{"name":"standup"}`)

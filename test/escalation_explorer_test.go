@@ -94,7 +94,7 @@ type holding struct {
 const maxAlike = 3
 
 type explorer struct {
-	*stage
+	*venue
 	rand     *rand.Rand
 	routes   routeList
 	accepted int // requests that succeeded
@@ -107,9 +107,9 @@ type explorer struct {
 	sockets []*socket
 }
 
-func newExplorer(w *stage, routes routeList, seed uint64) *explorer {
+func newExplorer(w *venue, routes routeList, seed uint64) *explorer {
 	return &explorer{
-		stage: w, routes: routes, rand: rand.New(rand.NewPCG(seed, 0)),
+		venue: w, routes: routes, rand: rand.New(rand.NewPCG(seed, 0)),
 		alike: map[string]int{}, rights: map[string]string{},
 		ids: map[string][]string{
 			"calls": {w.call}, "links": {w.meeting.ID}, "broadcasts": {w.broadcast.ID},

@@ -28,7 +28,7 @@ import (
 // escalation_probe_test.go finds.
 type holder struct {
 	name   string
-	first  func(w *stage) secret
+	first  func(w *venue) secret
 	shows  string // a right of the first secret, which proves that the probes see it
 	meant  []string
 	demote bool // A moderator takes the right to publish away, before the removal.
@@ -50,20 +50,20 @@ var asUser = []string{
 	`(join|pose) shop/call-\S+ as guest\S+`, `attend shop`,
 }
 
-func signed(identity mesh.Identity, g token.Grant) func(*stage) secret {
-	return func(w *stage) secret {
+func signed(identity mesh.Identity, g token.Grant) func(*venue) secret {
+	return func(w *venue) secret {
 		return secret{bearerToken, w.shop.sign(w.t, token.Claims{Identity: identity, Grant: g})}
 	}
 }
 
 // joining returns a token with which Mallory may join our room, with more grants.
-func joining(g token.Grant) func(*stage) secret {
+func joining(g token.Grant) func(*venue) secret {
 	g.RoomJoin, g.Room = true, "ours"
 	return signed("mallory", g)
 }
 
 var holders = []holder{
-	{name: "nobody", first: func(*stage) secret { return secret{bearerToken, ""} }},
+	{name: "nobody", first: func(*venue) secret { return secret{bearerToken, ""} }},
 	{
 		name: "listener", first: joining(token.Grant{CanPublish: new(false)}), shows: inOurRoom,
 		meant: []string{inOurRoom, asListener}, remove: removeFromRooms,
@@ -125,34 +125,34 @@ var holders = []holder{
 		},
 	},
 	{
-		name: "user", first: func(w *stage) secret { return secret{bearerToken, w.userToken("mallory")} },
+		name: "user", first: func(w *venue) secret { return secret{bearerToken, w.userToken("mallory")} },
 		shows: "user shop/mallory", meant: asUser, remove: eraseMallory,
 	},
-	{name: "member", first: (*stage).member, shows: "user shop/mallory", meant: asUser, remove: eraseMallory},
+	{name: "member", first: (*venue).member, shows: "user shop/mallory", meant: asUser, remove: eraseMallory},
 	{
-		name: "caller", first: (*stage).caller, shows: inACall, meant: []string{inACall, asCaller, asViewer},
+		name: "caller", first: (*venue).caller, shows: inACall, meant: []string{inACall, asCaller, asViewer},
 		remove: removeFromRooms,
 	},
 	{
-		name: "co-host", first: (*stage).coHost, shows: "watch", meant: []string{inACall, asCaller, asViewer},
+		name: "co-host", first: (*venue).coHost, shows: "watch", meant: []string{inACall, asCaller, asViewer},
 		remove: func(x *explorer) {
 			succeeds[any](x.t, x.nodes[0], x.userToken("carol"), "POST", "/v1/calls/"+x.call+"/remove", `{"users":["mallory"]}`)
 		},
 	},
 	{
-		name: "ringing device", first: (*stage).ringing, shows: inACall,
+		name: "ringing device", first: (*venue).ringing, shows: inACall,
 		meant: []string{inACall, asCaller}, remove: removeFromRooms,
 	},
 	{
-		name: "guest", first: func(w *stage) secret { return secret{meetingCode, w.meeting.Code} },
+		name: "guest", first: func(w *venue) secret { return secret{meetingCode, w.meeting.Code} },
 		shows: "attend shop", meant: []string{`knock at carol`, `attend shop`}, remove: withdrawLinks,
 	},
 	{
-		name: "viewer", first: func(w *stage) secret { return secret{watchCode, w.broadcast.Code} },
+		name: "viewer", first: func(w *venue) secret { return secret{watchCode, w.broadcast.Code} },
 		shows: "watch", meant: []string{asViewer, `read shop/ours`}, remove: withdrawLinks,
 	},
 	{
-		name: "token of a project", first: func(w *stage) secret { return secret{bearerToken, w.shop.adminToken} },
+		name: "token of a project", first: func(w *venue) secret { return secret{bearerToken, w.shop.adminToken} },
 		shows: "administer shop", meant: []string{anythingOfTheShop}, remove: deleteProject,
 	},
 	{
@@ -186,7 +186,7 @@ func TestARightNeverGrows(t *testing.T) {
 	for _, h := range holders {
 		for seed := range seeds {
 			t.Run(fmt.Sprint(h.name, " ", seed), func(t *testing.T) {
-				inVirtualTime(t, func(t *testing.T) { h.check(newExplorer(newStage(t), routes, seed)) })
+				inVirtualTime(t, func(t *testing.T) { h.check(newExplorer(newVenue(t), routes, seed)) })
 			})
 		}
 	}
@@ -194,7 +194,7 @@ func TestARightNeverGrows(t *testing.T) {
 
 func (h holder) check(x *explorer) {
 	t := x.t
-	x.collect(h.first(x.stage), "the first secret")
+	x.collect(h.first(x.venue), "the first secret")
 	x.probeNew()
 	for range 4 {
 		x.explore(120)
@@ -244,8 +244,8 @@ func matching(rights map[string]string, pattern string) map[string]string {
 	return found
 }
 
-// stage is a mesh with the holder's project, and with things that are none of the holder's business.
-type stage struct {
+// venue is a mesh with the holder's project, and with things that are none of the holder's business.
+type venue struct {
 	t         *testing.T
 	nodes     []*testNode
 	shop      application
@@ -257,9 +257,9 @@ type stage struct {
 // canary is in the metadata of each room, and so in every answer that shows the room.
 var canary = regexp.MustCompile(`canary of (\w+/\w+)`)
 
-func newStage(t *testing.T) *stage {
+func newVenue(t *testing.T) *venue {
 	folder := t.TempDir()
-	w := &stage{t: t, nodes: startProjectMesh(t, func(c *node.Config) {
+	w := &venue{t: t, nodes: startProjectMesh(t, func(c *node.Config) {
 		withPasskeys(c)
 		c.HTTP.OpenStatus = false
 		c.Limits.RequestsPerAddress, c.Limits.JoinsPerParticipant, c.Calls.RingFor = 0, 0, 5*time.Minute
@@ -287,29 +287,29 @@ func newStage(t *testing.T) *stage {
 	return w
 }
 
-func (w *stage) userToken(user mesh.Identity) string {
+func (w *venue) userToken(user mesh.Identity) string {
 	return w.shop.sign(w.t, token.Claims{Identity: user, Name: string(user)})
 }
 
-func (w *stage) member() secret {
+func (w *venue) member() secret {
 	return secret{bearerToken, w.nodes[0].inviteMember(w.t, "shop", `{"name":"mallory"}`, "phone").Token}
 }
 
 // caller returns the token for the room of a call that Mallory has started.
-func (w *stage) caller() secret {
+func (w *venue) caller() secret {
 	c := succeeds[callAnswer](w.t, w.nodes[0], w.userToken("mallory"), "POST", "/v1/calls", `{"to":["bob"]}`)
 	return secret{bearerToken, c.Token}
 }
 
 // coHost returns the token for the room of Carol's meeting, which Mallory hosts with her.
-func (w *stage) coHost() secret {
+func (w *venue) coHost() secret {
 	n, visit := w.nodes[0], map[string]any{"link": w.meeting.Code, "device": "phone"}
 	succeeds[any](w.t, n, w.userToken("carol"), "PUT", "/v1/links/"+w.meeting.ID, `{"hosts":["mallory"]}`)
 	return secret{bearerToken, succeeds[callAnswer](w.t, n, w.userToken("mallory"), "POST", "/v1/meeting/join", visit).Token}
 }
 
 // ringing returns the token with which Mallory's device may connect while it rings.
-func (w *stage) ringing() secret {
+func (w *venue) ringing() secret {
 	n, mallory := w.nodes[0], w.userToken("mallory")
 	succeeds[any](w.t, n, mallory, "PUT", "/v1/users/me", "")
 	c := succeeds[callAnswer](w.t, n, w.userToken("bob"), "POST", "/v1/calls", `{"to":["mallory"]}`)
@@ -324,15 +324,15 @@ func (w *stage) ringing() secret {
 	return secret{bearerToken, m.Prepare.Token}
 }
 
-func operatorWith(role string) func(*stage) secret {
-	return func(w *stage) secret {
+func operatorWith(role string) func(*venue) secret {
+	return func(w *venue) secret {
 		answer := w.nodes[0].asOperator(w.t, "POST", "/v1/operators", `{"name":"mallory",`+role+`}`)
 		return secretsIn(answer)[0]
 	}
 }
 
 // moderate sends a request about a participant, who may have left.
-func (w *stage) moderate(method, room, identity, more string) {
+func (w *venue) moderate(method, room, identity, more string) {
 	body := fmt.Sprintf(`{"room":%q,"identity":%q%s}`, room, identity, more)
 	status, text := w.nodes[0].ask(w.t, w.shop.hostOf(w.t, room), "POST", "/twirp/livekit.RoomService/"+method, body)
 	require.Contains(w.t, []int{http.StatusOK, http.StatusNotFound}, status, text)
