@@ -60,6 +60,7 @@ func TestNoPlaceKeepsAnErasedName(t *testing.T) {
 						l.Add(e)
 					}
 					time.Sleep(time.Second)
+					synctest.Wait()
 				}
 				add(
 					Entry{Action: SignIn, Identity: maria, Address: "203.0.113.9", Object: User(maria)},

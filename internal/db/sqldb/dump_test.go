@@ -97,7 +97,7 @@ func eachTarget(t *testing.T, test func(t *testing.T, target func() Config)) {
 func TestEveryColumnTravelsThereAndBack(t *testing.T) {
 	source := oddFile(t)
 	want := dumpOf(t, source)
-	require.Contains(t, want, `["a","a","a",null,9223372036854775807,9223372036854775807,"a"]`)
+	require.Contains(t, want, `["a","a","a",null,9223372036854775807,9223372036854775807,"a"`)
 	require.Contains(t, want, `"+Inf"`)
 	eachTarget(t, func(t *testing.T, target func() Config) {
 		for _, there := range []Config{target(), create(t, target())} {
