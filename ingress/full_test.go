@@ -67,7 +67,7 @@ func TestCreateWhenTheStoreIsFull(t *testing.T) {
 			CaughtUp: func() bool { return true },
 		}}
 		var err error
-		s.store, err = newStore(&s.deps, peer.Cluster.Service("ingress", cluster.Limits{RequestBytes: 1 << 10, AnswerBytes: 1 << 10, Parallel: 1}), make(chan struct{}, 1))
+		s.store, err = newStore(&s.deps, peer.Service("ingress", cluster.Limits{RequestBytes: 1 << 10, AnswerBytes: 1 << 10, Parallel: 1}), make(chan struct{}, 1))
 		require.NoError(t, err)
 		s.store.refresh()
 		e := func() *livekit.IngressInfo {

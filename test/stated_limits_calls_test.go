@@ -123,7 +123,7 @@ func megapixels(n int) image.Image { return image.NewGray(image.Rect(0, 0, 5000,
 // outwaitSignIns keeps an account below its rate of sign-ins.
 func outwaitSignIns(i int) {
 	if i == 12 {
-		time.Sleep(5 * time.Minute)
+		time.Sleep(6*time.Minute + time.Second)
 	}
 }
 
@@ -183,7 +183,7 @@ var _ = stateLimits(
 		},
 	},
 	statedLimit{
-		page: "apps/calls.md", says: "Contacts of a user | 1,000", max: 1000, cause: "1,?000",
+		page: "apps/calls.md", says: "Contacts of a user, and blocked users | 1,000 each", max: 1000, cause: "1,?000",
 		start: func(m *limitMesh) limitTrial {
 			alice, longest := m.user("alice"), strings.Repeat("c", 250)
 			return limitTrial{

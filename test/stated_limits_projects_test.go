@@ -172,8 +172,8 @@ var _ = stateLimits(
 		start: ingressesWith(0, 1000),
 	},
 	statedLimit{
-		page: "apps/ingress.md", says: "about 370 KiB of metadata and URLs", max: 47, cause: "512 KiB",
-		start: ingressesWith(8000, 47),
+		page: "apps/ingress.md", says: "about 370 KiB of metadata and URLs", max: 48, cause: "512 KiB",
+		start: ingressesWith(8000, 48),
 	},
 	statedLimit{
 		page: "apps/ingress.md", says: "with its metadata and URL | 10 KiB", max: 9, cause: "10 KiB|10240",

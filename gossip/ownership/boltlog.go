@@ -30,7 +30,7 @@ const maxMapped = 4 << 20
 var errNoKey = errors.New("not found")
 
 // entryCodec writes times as all releases do.
-var entryCodec = &codec.MsgpackHandle{BasicHandle: codec.BasicHandle{TimeNotBuiltin: true}}
+var entryCodec = &codec.MsgpackHandle{TimeNotBuiltin: true}
 
 // boltLog is the log and the stable store in a bbolt file, in the format of hashicorp/raft-boltdb. That library
 // hides its database, whose file has to shrink, and whose mapped pages must not pile up in memory. It is safe for

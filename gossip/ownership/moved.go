@@ -74,7 +74,7 @@ func openMoved(path string, flag int) (*movedPages, error) {
 		case err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF):
 			return nil, errors.Join(err, file.Close())
 		case err != nil, sum.Sum32() != binary.LittleEndian.Uint32(head):
-			return m, nil
+			return m, nil //nolint:nilerr // The frames end here, or a crash has torn the last one.
 		}
 		m.note(head)
 	}
@@ -130,7 +130,8 @@ func newMover(log *os.File, pages *boltFile) (*mover, error) {
 	if err := errors.Join(log.Truncate(int64(pages.end*pages.size)), log.Sync()); err != nil {
 		return nil, err
 	}
-	for id, next := uint64(2), uint64(2); id < pages.end; id = next + 1 {
+	var next uint64
+	for id := uint64(2); id < pages.end; id = next + 1 {
 		for next = id; next < pages.end && !pages.used[next]; {
 			next++
 		}

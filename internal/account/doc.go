@@ -19,7 +19,7 @@
 //
 // # Units and limits
 //
-// An account has at most 20 sign-ins and 20 passkeys, and signs in 16 times in five minutes. An access token lasts 12 hours, an invitation
+// An account has at most 20 sign-ins and 20 passkeys, and signs in 16 times in six minutes. An access token lasts 12 hours, an invitation
 // seven days, and a link for another device ten minutes. A sign-in ends after 180 days without use; that of an operator after 30.
 //
 // # References

@@ -59,7 +59,7 @@ func TestProxyIsNoWayAroundTheGuard(t *testing.T) {
 	for target, want := range map[string]error{
 		"https://10.0.0.7/": ErrPrivate, "https://203.0.113.7/": http.ErrNotSupported, "http://203.0.113.8/": http.ErrNotSupported,
 	} {
-		_, err := chooser.RoundTrip(httptest.NewRequest(http.MethodGet, target, nil)) //nolint:bodyclose // There is none.
+		_, err := chooser.RoundTrip(httptest.NewRequest(http.MethodGet, target, nil))
 		require.ErrorIs(t, err, want, target)
 	}
 	require.Equal(t, []string{"203.0.113.7"}, proxied.hosts)

@@ -15,9 +15,9 @@ import (
 func TestOneProjectCannotTakeAllRoomsOfANode(t *testing.T) {
 	withCluster(t, []mesh.NodeID{"a"}, func(c *testMesh) {
 		a := c.nodes["a"]
-		a.Directory.mu.Lock()
+		a.mu.Lock()
 		a.cfg.MaxRooms = 40
-		a.Directory.mu.Unlock()
+		a.mu.Unlock()
 		fill := func(p mesh.Project) (rooms int) {
 			for ; ; rooms++ {
 				if _, err := a.Create(c.t.Context(), mesh.Room{Name: p.Room(fmt.Sprint(rooms)), EmptyTimeout: time.Hour}); err != nil {
