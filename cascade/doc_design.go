@@ -125,7 +125,7 @@
 // # Old and new releases
 //
 // test/oldnode_test.go packs and parses version 1 of the wire anew, and strictly. A node that lacks one of its features gets no link.
-// scripts/skew runs the last release's binary beside this source, and wire_test.go keeps the fields of all releases.
+// scripts/skew runs the last release's binary beside this source, and test/repo keeps the fields of all releases.
 //
 // # Known limits
 //

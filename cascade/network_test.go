@@ -13,7 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/sender"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // mediaPair returns both ends of a media connection between two nodes, which may or may not offer direct media.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 // certifiedIn returns the network of a node whose certificate has a region.

@@ -7,7 +7,7 @@
 //	Subscribe ◀─ events (one goroutine)           │        packets: DATAGRAMs, bounded queue per peer
 //	RTT, Distance ◀─ coordinates ◀─ ping acks ────┘        streams: QUIC streams
 //
-// Membership does not tell whether media flows: the failure detector takes seconds. Package internal/cluster notices failures
+// Membership does not tell whether media flows: the failure detector takes seconds. Package cluster notices failures
 // sooner, and sends its reports over the connections of this package (reports.go).
 //
 // A node can only describe itself: metadata is rejected unless it names the memberlist name it arrived under. A connection to a

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 func TestEphemeralMembersLearnOfADrainWithoutRoundsOfGossip(t *testing.T) {

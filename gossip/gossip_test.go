@@ -12,9 +12,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 func TestThreeNodes(t *testing.T) {

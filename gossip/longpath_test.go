@@ -13,9 +13,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // memoryMesh is a mesh in memory with virtual time.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/gossippb"
-	"github.com/meridian-sfu/meridian/internal/testkit/testlog"
+	"github.com/meridian-sfu/meridian/test/support/testlog"
 )
 
 func TestMetaRoundTrip(t *testing.T) {

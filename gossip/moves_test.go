@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 var (

@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/meridian-sfu/meridian/admission"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/cluster/pki"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 )
 
-// Admission returns the configuration for the node's certificate. Call admission.Obtain with it before New.
-func (c *Config) Admission() admission.Config {
-	ac := admission.DefaultConfig()
+// Admission returns the configuration for the node's certificate. Call pki.Obtain with it before New.
+func (c *Config) Admission() pki.Config {
+	ac := pki.DefaultConfig()
 	ac.Node, ac.Region, ac.Seeds = c.ID, c.Region, c.Mesh.Seeds
 	ac.CAFile, ac.CertFile, ac.KeyFile = c.Mesh.CAFile, c.Mesh.CertFile, c.Mesh.KeyFile
 	ac.TokenFile, ac.IssuerFile = c.Mesh.JoinTokenFile, c.Mesh.IssuerFile
@@ -24,12 +24,12 @@ func (c *Config) Admission() admission.Config {
 }
 
 // spendToken counts one use of a join token in the ownership group, so that all nodes share the count.
-func spendToken(ctx context.Context, group *ownership.Ownership, use admission.Use) error {
-	err := group.Spend(ctx, ownership.TokenUse{
+func spendToken(ctx context.Context, group *raft.Ownership, use pki.Use) error {
+	err := group.Spend(ctx, raft.TokenUse{
 		Token: use.Token.ID, Uses: use.Token.Uses, Expires: use.Token.Expires, Spender: use.Spender, Now: time.Now().Unix(),
 	})
-	if errors.Is(err, ownership.ErrTokenSpent) {
-		return admission.ErrSpent
+	if errors.Is(err, raft.ErrTokenSpent) {
+		return pki.ErrSpent
 	}
 	return err
 }

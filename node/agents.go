@@ -8,12 +8,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/cluster/raft"
+	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/agents"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/internal/dispatch"
+	"github.com/meridian-sfu/meridian/services/agents"
+	"github.com/meridian-sfu/meridian/sfu/directory"
 )
 
 func (n *Node) buildAgents(reg prometheus.Registerer) {
@@ -28,7 +28,7 @@ func (n *Node) buildAgents(reg prometheus.Registerer) {
 
 // agentRooms adapts the directory to package agents.
 type agentRooms struct {
-	ownership *ownership.Ownership
+	ownership *raft.Ownership
 	directory *directory.Directory
 }
 

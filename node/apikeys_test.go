@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
-	"github.com/meridian-sfu/meridian/internal/project"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/project"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 func newTestSigner(dir string) *webhookSigner {

@@ -5,11 +5,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/node/backup"
-	"github.com/meridian-sfu/meridian/node/directory"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // Stores says where the node stores things, for the commands of this module that back them up and restore them.
@@ -31,7 +31,7 @@ func (n *Node) buildBackups(reg prometheus.Registerer) (err error) {
 	n.backups = backup.New(n.cfg.Stores(), backup.Deps{
 		Cluster: n.cluster, Database: n.db, Absent: n.members.absentNodes, Rooms: n.backupRooms.list, Reopen: n.backupRooms.reopen,
 		UnstoredCalls: func() int { return n.calls.Database().Waiting },
-		Founded:       ownership.Founded, UpdateRecord: records{n.ownership}.Update,
+		Founded:       raft.Founded, UpdateRecord: records{n.ownership}.Update,
 		Record: func(key string) string { return n.ownership.Record(key).Data },
 		Mesh: func() string {
 			if s := n.ownership.Status(); s.Ready && n.ownership.CaughtUp() {
@@ -47,7 +47,7 @@ func (n *Node) buildBackups(reg prometheus.Registerer) (err error) {
 // backupRooms lists the open rooms for a backup, and reopens them after a restore.
 type backupRooms struct {
 	projects  *project.Table
-	ownership *ownership.Ownership
+	ownership *raft.Ownership
 	directory *directory.Directory
 }
 

@@ -7,15 +7,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/internal/broadcast"
-	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/services/broadcast"
+	"github.com/meridian-sfu/meridian/services/calls/call"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // standbyNodes is the number of other nodes that a viewer learns of, to go on when this one fails.

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/meridian-sfu/meridian/calls"
-	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/services/calls"
+	"github.com/meridian-sfu/meridian/services/calls/call"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
 // reasonClientInitiated is LiveKit's DisconnectReason of a client that said it leaves.

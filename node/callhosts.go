@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/directory"
+	"github.com/meridian-sfu/meridian/sfu/directory"
 )
 
 // This file mutes the participants of a call for its hosts.

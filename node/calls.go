@@ -10,15 +10,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/calls"
-	callsapi "github.com/meridian-sfu/meridian/calls/api"
-	"github.com/meridian-sfu/meridian/calls/call"
-	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/limits"
+	"github.com/meridian-sfu/meridian/services/calls"
+	callsapi "github.com/meridian-sfu/meridian/services/calls/api"
+	"github.com/meridian-sfu/meridian/services/calls/call"
+	"github.com/meridian-sfu/meridian/services/calls/push"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/sfu/limits"
 )
 
 func (n *Node) buildCalls(reg prometheus.Registerer) (err error) {

@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"log/slog"
 
-	"github.com/meridian-sfu/meridian/calls"
-	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/webhook"
+	"github.com/meridian-sfu/meridian/services/calls"
+	"github.com/meridian-sfu/meridian/services/calls/call"
+	"github.com/meridian-sfu/meridian/services/webhook"
 )
 
 // callWebhooks queues the milestones of calls. A call's events have a queue of their own, because they do not come from the owner of its room.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
 // This file takes WebRTC clients through the sequence of admission. One that has a session already leaves the sequence early.

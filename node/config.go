@@ -11,19 +11,19 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/calls"
-	"github.com/meridian-sfu/meridian/calls/auth"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/geo/nearest"
-	"github.com/meridian-sfu/meridian/ingress"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/backup"
 	"github.com/meridian-sfu/meridian/node/internal/journal"
-	"github.com/meridian-sfu/meridian/node/limits"
-	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/services/calls"
+	"github.com/meridian-sfu/meridian/services/calls/auth"
+	"github.com/meridian-sfu/meridian/services/ingress"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/sfu/limits"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // Config is the configuration of a node. Only the command (cmd/meridian) reads it from a file.

@@ -5,42 +5,42 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/sfm"
-	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/sfu"
+	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
 var _ signal.Tester = (*Node)(nil)
 
 // Try implements signal.Tester. The client tests whether its media reaches this node, with a peer connection outside any room.
 func (n *Node) Try(ctx context.Context, offer string, t signal.ConnectionTest) error {
-	endpoint, err := n.sfm.NewEndpoint(sfm.EndpointConfig{ID: mesh.ParticipantID(mesh.NewID("PA_")), SinglePC: true, Protocol: 16}, connectionTestHandler{t})
+	endpoint, err := n.sfu.NewEndpoint(sfu.EndpointConfig{ID: mesh.ParticipantID(mesh.NewID("PA_")), SinglePC: true, Protocol: 16}, connectionTestHandler{t})
 	if err != nil {
 		return err
 	}
 	context.AfterFunc(ctx, endpoint.Close)
-	endpoint.HandleOffer(sfm.Description{Type: "offer", SDP: offer})
+	endpoint.HandleOffer(sfu.Description{Type: "offer", SDP: offer})
 	return nil
 }
 
 // connectionTestHandler passes the endpoint's description and candidates to the client, and ignores all other events.
 type connectionTestHandler struct{ signal.ConnectionTest }
 
-var _ sfm.Handler = connectionTestHandler{}
+var _ sfu.Handler = connectionTestHandler{}
 
-// SendDescription implements sfm.Handler.
-func (t connectionTestHandler) SendDescription(_ sfm.Target, d sfm.Description) { t.Answer(d.SDP) }
+// SendDescription implements sfu.Handler.
+func (t connectionTestHandler) SendDescription(_ sfu.Target, d sfu.Description) { t.Answer(d.SDP) }
 
-// SendCandidate implements sfm.Handler.
-func (t connectionTestHandler) SendCandidate(_ sfm.Target, candidate string) { t.Candidate(candidate) }
+// SendCandidate implements sfu.Handler.
+func (t connectionTestHandler) SendCandidate(_ sfu.Target, candidate string) { t.Candidate(candidate) }
 
-// The other events of sfm.Handler concern media, which a connection test does not have.
+// The other events of sfu.Handler concern media, which a connection test does not have.
 
 func (connectionTestHandler) NeedSections(int, int)                         {}
-func (connectionTestHandler) NegotiationFailed(sfm.Target, error)           {}
+func (connectionTestHandler) NegotiationFailed(sfu.Target, error)           {}
 func (connectionTestHandler) Published(mesh.Source, *rtpstream.Source)      {}
 func (connectionTestHandler) Unpublished(mesh.SourceID)                     {}
 func (connectionTestHandler) DemandChanged(mesh.SourceID, rtpstream.Demand) {}
-func (connectionTestHandler) PausedChanged([]sfm.Paused)                    {}
+func (connectionTestHandler) PausedChanged([]sfu.Paused)                    {}
 func (connectionTestHandler) CodecRefused(mesh.SourceID)                    {}
 func (connectionTestHandler) Data(bool, string, []byte)                     {}
-func (connectionTestHandler) StateChanged(sfm.State)                        {}
+func (connectionTestHandler) StateChanged(sfu.State)                        {}

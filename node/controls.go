@@ -9,7 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/directory"
+	"github.com/meridian-sfu/meridian/sfu/directory"
 )
 
 var _ api.Controls = (*roomsAPI)(nil)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/internal/db"
+	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -45,7 +45,7 @@ const databaseKeyPrefix = "calls/"
 
 // databaseRaft gives the database and its users their records in the ownership group.
 type databaseRaft struct {
-	group   *ownership.Ownership
+	group   *raft.Ownership
 	members func() []mesh.NodeInfo
 
 	mu      sync.Mutex
@@ -79,8 +79,8 @@ func (r *databaseRaft) View() *db.RaftView {
 
 // Put implements db.Raft.
 func (r *databaseRaft) Put(ctx context.Context, key string, record db.RaftRecord) (bool, error) {
-	err := r.group.Put(ctx, ownership.Record{Key: databaseKeyPrefix + key, Version: record.Version, Data: record.Data})
-	if errors.Is(err, ownership.ErrStaleVersion) {
+	err := r.group.Put(ctx, raft.Record{Key: databaseKeyPrefix + key, Version: record.Version, Data: record.Data})
+	if errors.Is(err, raft.ErrStaleVersion) {
 		return false, nil
 	}
 	return err == nil, err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // Secrets are mounted read-only in Kubernetes, and /etc is read-only for a systemd service. CheckDisks must not report that as a full disk.

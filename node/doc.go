@@ -1,7 +1,7 @@
 // Package node assembles a node of the mesh. It creates the components (signalling, rooms, media, links, gossip and so on), connects them,
 // and starts and stops them in order.
 //
-//	clients ─ws─▶ signal ─▶ localroom ─┬─▶ sfm ─▶ cascade ─QUIC─▶ other nodes
+//	clients ─ws─▶ signal ─▶ localroom ─┬─▶ sfu ─▶ cascade ─QUIC─▶ other nodes
 //	                                   └─▶ directory ─▶ ownership ─▶ gossip: the members
 //
 // It also contains the jobs that involve several components. Each is a private type that holds its own state and the components it needs,
@@ -14,7 +14,7 @@
 //
 // # Goroutines
 //
-//   - Run: one per component (meshnet, gossip, ownership, cascade, directory, sfm, signal, HTTP server and others), stopped in the
+//   - Run: one per component (meshnet, gossip, ownership, cascade, directory, sfu, signal, HTTP server and others), stopped in the
 //     reverse order of their start.
 //   - loadReporter.run: publishes this node's load by gossip.
 //   - meshObserver.reportFailures: tells the rooms of nodes that fail, with one more goroutine for each that it asks other nodes about.

@@ -13,16 +13,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/internal/cluster"
-	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/signal"
-	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
 // This file drains a node before it shuts down, or when an operator requests it:
@@ -58,7 +58,7 @@ type drainer struct {
 	log        *slog.Logger
 	gossip     *gossip.Gossip
 	cluster    *cluster.Cluster
-	ownership  *ownership.Ownership
+	ownership  *raft.Ownership
 	directory  *directory.Directory
 	rooms      *localroom.Registry
 	db         *db.DB

@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // sharedDigests has a digest of each setting that must be the same on all nodes. Only nodes get them, because a weak password can be guessed from

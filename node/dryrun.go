@@ -16,9 +16,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/node/sfm"
+	"github.com/meridian-sfu/meridian/sfu"
 )
 
 // DryRun finds problems that would make New fail, by building a node with a temporary identity, data folder and ports. It does not disturb
@@ -92,8 +92,8 @@ func temporaryIdentity(cfg Config, dir string) (MeshConfig, error) {
 
 // DryRunData checks whether the node can use its data folder, and reports whether a running node uses it.
 func DryRunData(cfg Config) (running bool, err error) {
-	err = ownership.CheckData(filepath.Join(cfg.DataDir, "ownership"), cfg.ID)
-	if errors.Is(err, ownership.ErrInUse) {
+	err = raft.CheckData(filepath.Join(cfg.DataDir, "ownership"), cfg.ID)
+	if errors.Is(err, raft.ErrInUse) {
 		return true, nil
 	}
 	return false, err
@@ -123,7 +123,7 @@ func DryRunPorts(ctx context.Context, cfg Config) (errs []error) {
 	}
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
-	s, err := sfm.New(cfg.sfm(), slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	s, err := sfu.New(cfg.sfu(), slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	if err != nil {
 		return append(errs, fmt.Errorf("media.udp_port, media.tcp_port: %w", explainPort("media", fmt.Sprint(cfg.Media.UDPPort), err)))
 	}

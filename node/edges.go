@@ -10,17 +10,17 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/metric"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/health"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/room"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/room"
 )
 
 // This file chooses edges for clients.
@@ -55,7 +55,7 @@ type edgeSelector struct {
 	cfg       *Config
 	gossip    *gossip.Gossip
 	cluster   *cluster.Cluster
-	ownership *ownership.Ownership
+	ownership *raft.Ownership
 	rooms     *localroom.Registry
 	geo       *geo.File
 	chooser   *nearest.Chooser

@@ -20,7 +20,7 @@ import (
 	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 func benchmarkMesh(b *testing.B, regions ...mesh.Region) (first *Node) {

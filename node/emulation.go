@@ -8,9 +8,9 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
-	"github.com/meridian-sfu/meridian/node/sfm"
+	"github.com/meridian-sfu/meridian/sfu"
 )
 
 // meshConn opens the mesh socket on an emulated host, or with emulated delays. If neither is configured, it returns nil, and package meshnet
@@ -47,7 +47,7 @@ func (c *Config) listenTCP(addr netip.AddrPort) (net.Listener, error) {
 }
 
 // emulateMedia opens the media ports on an emulated host. On a real one, package transport opens them.
-func (c *Config) emulateMedia(sc *sfm.Config) (err error) {
+func (c *Config) emulateMedia(sc *sfu.Config) (err error) {
 	if c.Host == nil {
 		return nil
 	}

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
+	"github.com/meridian-sfu/meridian/services/calls"
 )
 
 // This file finishes erasures from their tombstones in Raft: those that came while this node was down or cut off, or

@@ -18,7 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/reachability"
@@ -137,12 +137,12 @@ func (c *Config) isSelf(ctx context.Context, seed string) bool {
 
 // visitResult is the outcome of a visit to another node.
 type visitResult struct {
-	admission.Member
+	pki.Member
 	seed string
 	err  error
 }
 
-func visitAll(ctx context.Context, identity admission.Config, seeds []string) []visitResult {
+func visitAll(ctx context.Context, identity pki.Config, seeds []string) []visitResult {
 	out := make([]visitResult, min(len(seeds), maxVisits))
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()

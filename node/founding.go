@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 func (c *Config) peersFile() string { return filepath.Join(c.DataDir, "peers.json") }
 
 // foundingConfig sets whether the node may found an ownership group, and how long it waits before.
-func (n *Node) foundingConfig(oc *ownership.Config) {
+func (n *Node) foundingConfig(oc *raft.Config) {
 	oc.Bootstrap, oc.BootstrapWait = n.cfg.Mesh.Bootstrap, contactTimeout
 	if n.cfg.Mesh.Profile == gossip.ProfileDev {
 		oc.BootstrapWait = contactTimeoutDev

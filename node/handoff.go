@@ -14,13 +14,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/internal/wait"
-	"github.com/meridian-sfu/meridian/node/signal"
-	"github.com/meridian-sfu/meridian/node/whip"
+	"github.com/meridian-sfu/meridian/sfu/signal"
+	"github.com/meridian-sfu/meridian/sfu/whip"
 )
 
 // handoffLimits are those of the streams on which nodes forward signalling, WHIP and WHEP as HTTP/1.1, one for each request. All clients of a

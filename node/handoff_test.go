@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/clustertest"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/clustertest"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 func TestThousandsOfClientsAreForwardedToOneNode(t *testing.T) {

@@ -7,18 +7,18 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/health"
-	"github.com/meridian-sfu/meridian/node/internal/registry"
 	"github.com/meridian-sfu/meridian/node/reachability"
+	"github.com/meridian-sfu/meridian/tenant/registry"
 )
 
 // buildHealth creates the component that takes this node out of the edges while it serves clients badly.
 func (n *Node) buildHealth() {
 	n.health = &health.Monitor{
-		CallSelf: n.sfm.CallSelf, Interval: n.cfg.Checks.Health, Log: n.log,
+		CallSelf: n.sfu.CallSelf, Interval: n.cfg.Checks.Health, Log: n.log,
 		Others: func() []mesh.NodeID {
 			return slices.DeleteFunc(n.members.witnesses(), func(id mesh.NodeID) bool { return !n.cluster.Alive(id) })
 		},
@@ -44,7 +44,7 @@ type readiness struct {
 	cfg       *Config
 	registry  *registry.Registry
 	gossip    *gossip.Gossip
-	ownership *ownership.Ownership
+	ownership *raft.Ownership
 	servers   *clientServers
 	health    *health.Monitor
 	shared    *sharedFollower

@@ -19,13 +19,13 @@ import (
 	"github.com/meridian-sfu/meridian/geo/nameserver"
 	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/trace"
-	"github.com/meridian-sfu/meridian/node/agents"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/certificate"
 	"github.com/meridian-sfu/meridian/node/internal/rawtcp"
 	"github.com/meridian-sfu/meridian/node/reachability"
-	"github.com/meridian-sfu/meridian/node/signal"
-	"github.com/meridian-sfu/meridian/node/turn"
+	"github.com/meridian-sfu/meridian/services/agents"
+	"github.com/meridian-sfu/meridian/sfu/signal"
+	"github.com/meridian-sfu/meridian/sfu/turn"
 	"github.com/meridian-sfu/meridian/web"
 )
 

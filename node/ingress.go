@@ -14,14 +14,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/ingress"
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/webhook"
+	"github.com/meridian-sfu/meridian/services/ingress"
+	"github.com/meridian-sfu/meridian/services/webhook"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // busyCPU is the share of all cores above which a node starts to transcode no further stream.
@@ -51,7 +51,7 @@ func (ra *roomsAPI) Ingresses() api.Ingresses { return ra.ingresses }
 // syncedRecords is an ingress.Table.
 type syncedRecords struct {
 	records
-	group *ownership.Ownership
+	group *raft.Ownership
 }
 
 // Sync implements ingress.Table.
@@ -78,7 +78,7 @@ type ingressBridge struct {
 	log       *slog.Logger
 	gossip    *gossip.Gossip
 	cluster   *cluster.Cluster
-	ownership *ownership.Ownership
+	ownership *raft.Ownership
 	webhooks  *webhook.Webhooks
 	servers   *clientServers
 	load      *load

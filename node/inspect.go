@@ -5,19 +5,19 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade"
 	"github.com/meridian-sfu/meridian/cascade/upstream"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/internal/participant"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/reachability"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/participant"
 )
 
 // Parts contains the components of a node, for programs that run a node and inspect it, such as the tests in package test.
 type Parts struct {
 	Socket       net.PacketConn // the mesh network's socket; nil unless delays are emulated
 	Gossip       *gossip.Gossip
-	Ownership    *ownership.Ownership
+	Ownership    *raft.Ownership
 	Cascade      *cascade.Cascade
 	Upstreams    *upstream.Router
 	Directory    *directory.Directory

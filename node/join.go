@@ -9,13 +9,13 @@ import (
 
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/agents"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/internal/quota"
-	"github.com/meridian-sfu/meridian/node/limits"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/signal"
-	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/services/agents"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/sfu/limits"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/signal"
+	"github.com/meridian-sfu/meridian/tenant/quota"
 )
 
 // This file has the sequence of admission, for participants of every kind.

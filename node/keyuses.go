@@ -11,8 +11,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/logonce"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // keyUsesInterval is how often keyUses writes its file, if a time has changed.

@@ -7,13 +7,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/cascade"
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/sfm"
+	"github.com/meridian-sfu/meridian/services/calls"
+	"github.com/meridian-sfu/meridian/sfu"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
 )
 
 // cpuStep is the change in CPU utilisation from which a node publishes it.
@@ -32,7 +32,7 @@ type loadReporter struct {
 	cascade    *cascade.Cascade
 	directory  *directory.Directory
 	rooms      *localroom.Registry
-	sfm        *sfm.SFM
+	sfu        *sfu.SFU
 	calls      *calls.Service
 	load       *load
 	advertiser *advertiser
@@ -46,7 +46,7 @@ func (lr *loadReporter) run(ctx context.Context) error {
 	for {
 		select {
 		case <-tick.C:
-			lr.load.rates.update(time.Now(), lr.sfm.EgressBytes(), lr.cascade.Links())
+			lr.load.rates.update(time.Now(), lr.sfu.EgressBytes(), lr.cascade.Links())
 			lr.publish(usage.share())
 			lr.gossip.Observe(lr.directory.Census())
 		case <-ctx.Done():

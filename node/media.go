@@ -6,11 +6,11 @@ import (
 	"github.com/meridian-sfu/meridian/cascade"
 	"github.com/meridian-sfu/meridian/cascade/upstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/reachability"
-	"github.com/meridian-sfu/meridian/node/sfm"
-	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/sfu"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
 func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
@@ -56,20 +56,20 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 	reg.MustRegister(newOriginMetrics(n.origins.current))
 	n.checker = reachability.NewChecker(n.cluster, n.log)
 	n.checker.Dial = n.cfg.dialer()
-	sc := n.cfg.sfm()
+	sc := n.cfg.sfu()
 	sc.CodecsOf = n.codecs.enabled
 	sc.Awaits, sc.Public, sc.HideOwn = n.checker.Awaits, n.address.offered, n.cfg.onlySTUN()
 	if err = n.cfg.emulateMedia(&sc); err != nil {
 		return err
 	}
-	if n.sfm, err = sfm.New(sc, n.log, reg); err != nil {
+	if n.sfu, err = sfu.New(sc, n.log, reg); err != nil {
 		return err
 	}
 	if err = n.buildTURN(reg); err != nil {
 		return err
 	}
 	n.prober = reachabilityProber{
-		cfg: &n.cfg, gossip: n.gossip, sfm: n.sfm, finder: n.finder, observing: n.observing, checker: n.checker, address: &n.address,
+		cfg: &n.cfg, gossip: n.gossip, sfu: n.sfu, finder: n.finder, observing: n.observing, checker: n.checker, address: &n.address,
 		members: &n.members,
 	}
 	n.buildHealth()
@@ -78,7 +78,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 		draining: &n.drain.active, shared: &n.shared,
 	}
 	n.rooms.Use(localroom.Deps{
-		Directory: n.directory, Upstreams: n.upstreams, Media: n.sfm, KeepLink: n.cascade.Keep, Keys: n.keys.current, Left: n.turn.Revoke,
+		Directory: n.directory, Upstreams: n.upstreams, Media: n.sfu, KeepLink: n.cascade.Keep, Keys: n.keys.current, Left: n.turn.Revoke,
 		ICEServers: func(p mesh.ParticipantID, apiKey string) []signal.ICEServer { return iceServers(n.turn, p, apiKey) },
 		Seated:     n.quotas.holdParticipant, Expels: n.access.expels, Silences: n.access.silences, Measured: n.callBridge.measured,
 		Revoked: n.access.tokenRevoked, Denied: n.access.denied,

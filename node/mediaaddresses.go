@@ -5,22 +5,22 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/meridian-sfu/meridian/node/sfm"
+	"github.com/meridian-sfu/meridian/sfu"
 )
 
 // MediaOffer returns the addresses of this machine that are currently offered to clients for media, and the reasons for omitting the others. If
 // there are none, it fails, as New would; the error names media.addresses.
-func (c *Config) MediaOffer() (sfm.Offer, error) {
-	o, err := c.sfm().Offer()
+func (c *Config) MediaOffer() (sfu.Offer, error) {
+	o, err := c.sfu().Offer()
 	if err != nil {
 		return o, fmt.Errorf("media.addresses: %w", err)
 	}
 	return o, nil
 }
 
-// sfm returns the configuration of package sfm.
-func (c *Config) sfm() sfm.Config {
-	sc := sfm.DefaultConfig()
+// sfu returns the configuration of package sfu.
+func (c *Config) sfu() sfu.Config {
+	sc := sfu.DefaultConfig()
 	sc.UDPPort, sc.TCPPort = c.Media.UDPPort, c.Media.TCPPort
 	sc.Advertised, sc.Exclude, sc.IncludeLoopback = c.Media.Addresses, c.Media.Exclude, c.Media.IncludeLoopback
 	sc.Codecs = c.Media.Codecs
@@ -53,7 +53,7 @@ func (c *MediaConfig) validate() error {
 		}
 	}
 	for _, x := range c.Exclude {
-		if err := sfm.CheckExclude(x); err != nil {
+		if err := sfu.CheckExclude(x); err != nil {
 			errs = append(errs, fmt.Errorf("media.exclude: %w", err))
 		}
 	}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/pki"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
@@ -60,11 +60,11 @@ func (n *Node) buildMesh(reg prometheus.Registerer) error {
 }
 
 func (n *Node) buildOwnership(reg prometheus.Registerer) (err error) {
-	oc := ownership.DefaultConfig()
+	oc := raft.DefaultConfig()
 	oc.DataDir = filepath.Join(n.cfg.DataDir, "ownership")
 	n.foundingConfig(&oc)
-	n.ownership, err = ownership.New(oc, ownership.Deps{
-		Net:     ownership.OverMeshnet(n.mesh),
+	n.ownership, err = raft.New(oc, raft.Deps{
+		Net:     raft.OverMeshnet(n.mesh),
 		Members: n.gossip.Members,
 		Alive:   n.members.ownerAlive,
 		AnnounceCluster: func(id string) {
@@ -77,13 +77,13 @@ func (n *Node) buildOwnership(reg prometheus.Registerer) (err error) {
 	if err != nil {
 		return err
 	}
-	n.admission, err = admission.New(n.cfg.Admission(), admission.Deps{
+	n.admission, err = pki.New(n.cfg.Admission(), pki.Deps{
 		Net: n.mesh, Cluster: n.cluster, Members: n.gossip.Members, Audit: n.audit.Add, Shared: n.shared.current,
 		Remembers: func(id mesh.NodeID) bool {
 			_, known := n.gossip.Remembered(id)
 			return known
 		},
-		Spend: func(ctx context.Context, use admission.Use) error { return spendToken(ctx, n.ownership, use) },
+		Spend: func(ctx context.Context, use pki.Use) error { return spendToken(ctx, n.ownership, use) },
 	}, n.log, reg)
 	if err != nil {
 		return err

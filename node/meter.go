@@ -9,12 +9,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/internal/meter"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/tenant/meter"
 )
 
 // This file connects the meter to the parts that count, to the database and to the API.
@@ -32,7 +32,7 @@ func (n *Node) buildMeter(reg prometheus.Registerer) error {
 // meterBridge feeds the usage meter, and reads its reports for the API.
 type meterBridge struct {
 	meter      *meter.Meter
-	ownership  *ownership.Ownership
+	ownership  *raft.Ownership
 	rooms      *localroom.Registry
 	recordings *recording.Service
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/meridian-sfu/meridian/internal/metric"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
-// This file moves calls to edges that are known to be much nearer to their clients. node/localroom/relocate.go has the sessions' part.
+// This file moves calls to edges that are known to be much nearer to their clients. sfu/localroom/relocate.go has the sessions' part.
 
 const (
 	moveRoundPause = 5 * time.Second        // between two rounds over all clients

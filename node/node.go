@@ -12,46 +12,46 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/admission"
-	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/cascade"
 	"github.com/meridian-sfu/meridian/cascade/upstream"
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/cluster/pki"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/ingress"
 	"github.com/meridian-sfu/meridian/internal/audit"
-	"github.com/meridian-sfu/meridian/internal/cluster"
-	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/overload"
-	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/internal/usage"
-	"github.com/meridian-sfu/meridian/node/agents"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/backup"
-	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/health"
 	"github.com/meridian-sfu/meridian/node/internal/journal"
-	"github.com/meridian-sfu/meridian/node/internal/meter"
 	"github.com/meridian-sfu/meridian/node/internal/publicaddr"
-	"github.com/meridian-sfu/meridian/node/internal/quota"
-	"github.com/meridian-sfu/meridian/node/internal/registry"
-	"github.com/meridian-sfu/meridian/node/limits"
-	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/reachability"
-	"github.com/meridian-sfu/meridian/node/revocation"
-	"github.com/meridian-sfu/meridian/node/sfm"
-	"github.com/meridian-sfu/meridian/node/signal"
 	"github.com/meridian-sfu/meridian/node/survey"
-	"github.com/meridian-sfu/meridian/node/turn"
 	"github.com/meridian-sfu/meridian/node/warnings"
-	"github.com/meridian-sfu/meridian/node/webhook"
-	"github.com/meridian-sfu/meridian/node/whip"
-	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/services/agents"
+	"github.com/meridian-sfu/meridian/services/calls"
+	"github.com/meridian-sfu/meridian/services/ingress"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/services/webhook"
+	"github.com/meridian-sfu/meridian/sfu"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/sfu/limits"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/signal"
+	"github.com/meridian-sfu/meridian/sfu/turn"
+	"github.com/meridian-sfu/meridian/sfu/whip"
+	"github.com/meridian-sfu/meridian/tenant/meter"
+	"github.com/meridian-sfu/meridian/tenant/project"
+	"github.com/meridian-sfu/meridian/tenant/quota"
+	"github.com/meridian-sfu/meridian/tenant/registry"
+	"github.com/meridian-sfu/meridian/tenant/revocation"
 )
 
 const (
@@ -82,8 +82,8 @@ type Node struct {
 	mesh        *meshnet.Network
 	gossip      *gossip.Gossip
 	cluster     *cluster.Cluster
-	ownership   *ownership.Ownership
-	admission   *admission.CertManager
+	ownership   *raft.Ownership
+	admission   *pki.CertManager
 	revocations *revocation.Store // revoked access tokens
 
 	// These components keep the rooms, and exchange media with clients and other nodes.
@@ -92,7 +92,7 @@ type Node struct {
 	directory  *directory.Directory
 	observers  directory.Observers
 	rooms      *localroom.Registry
-	sfm        *sfm.SFM
+	sfu        *sfu.SFU
 	turn       *turn.Server
 	recordings *recording.Service
 	ingresses  *ingress.Service
@@ -235,8 +235,8 @@ func (n *Node) unbind() {
 	if n.mesh != nil {
 		_ = n.mesh.Close()
 	}
-	if n.sfm != nil {
-		_ = n.sfm.Run(ended)
+	if n.sfu != nil {
+		_ = n.sfu.Run(ended)
 	}
 	if n.turn != nil {
 		_ = n.turn.Close()
@@ -332,7 +332,7 @@ func (n *Node) wireOperations() {
 	}
 	n.mover = edgeMover{cfg: &n.cfg, log: n.log, rooms: n.rooms, moves: n.moves, draining: &n.drain.active, pins: &n.pins, edges: &n.edges}
 	n.loadReporter = loadReporter{
-		cfg: &n.cfg, gossip: n.gossip, cascade: n.cascade, directory: n.directory, rooms: n.rooms, sfm: n.sfm, calls: n.calls, load: &n.load,
+		cfg: &n.cfg, gossip: n.gossip, cascade: n.cascade, directory: n.directory, rooms: n.rooms, sfu: n.sfu, calls: n.calls, load: &n.load,
 		advertiser: &n.advertiser,
 	}
 	n.reporter = statusReporter{
@@ -380,7 +380,7 @@ func (n *Node) Run(ctx context.Context) error {
 		{"quota", n.quota.Run},
 		{"directory", n.directory.Run},
 		{"agents", n.agents.Run},
-		{"sfm", n.sfm.Run},
+		{"sfu", n.sfu.Run},
 		{"rooms", n.rooms.Run},
 		{"failures", n.meshObserver.reportFailures},
 		{"recordings", n.recordings.Run},

@@ -7,14 +7,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/calls"
-	"github.com/meridian-sfu/meridian/calls/auth"
-	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/services/calls"
+	"github.com/meridian-sfu/meridian/services/calls/auth"
+	"github.com/meridian-sfu/meridian/tenant/account"
+	"github.com/meridian-sfu/meridian/tenant/project"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // ConsoleConfig says how named operators sign in.

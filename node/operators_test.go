@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/calls/auth"
+	"github.com/meridian-sfu/meridian/services/calls/auth"
 )
 
 func TestTheConsoleHasAPageAndAClientOfItsOwn(t *testing.T) {

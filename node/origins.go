@@ -14,7 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/localroom"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
 )
 
 // This file sums up where this node's clients come from, for the console and for metrics.

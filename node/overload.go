@@ -5,11 +5,11 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/wait"
-	"github.com/meridian-sfu/meridian/node/limits"
-	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/services/calls"
+	"github.com/meridian-sfu/meridian/sfu/limits"
+	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
 // This file decides when a join may start. A newcomer is shed before the node does anything for it. Whoever has got further is served.

@@ -8,15 +8,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/trace"
-	"github.com/meridian-sfu/meridian/node/directory"
+	"github.com/meridian-sfu/meridian/sfu/directory"
 )
 
 // owners adapts the table of package ownership to the interfaces of package directory.
 type owners struct {
-	table *ownership.Ownership
+	table *raft.Ownership
 	self  mesh.NodeID
 }
 
@@ -37,7 +37,7 @@ const (
 
 var errViewLags = errors.New("node: the ownership table of this node lacks the entry")
 
-func directoryOwnership(e ownership.Entry) directory.Ownership {
+func directoryOwnership(e raft.Entry) directory.Ownership {
 	return directory.Ownership{Node: e.Owner, Epoch: e.Epoch, ID: e.ID, Created: e.Created, Settings: e.Settings}
 }
 
@@ -55,13 +55,13 @@ func (o owners) Claim(ctx context.Context, room mesh.RoomName, id mesh.RoomID, c
 // ClaimWith implements directory.SettingsStore.
 func (o owners) ClaimWith(ctx context.Context, room mesh.RoomName, id mesh.RoomID, created time.Time, settings string) (directory.Ownership, error) {
 	span := trace.FromContext(ctx).Child("ownership.claim")
-	e, _, err := o.table.ClaimFor(trace.NewContext(ctx, span), ownership.Entry{Room: room, ID: id, Owner: o.self, Created: created, Settings: settings})
+	e, _, err := o.table.ClaimFor(trace.NewContext(ctx, span), raft.Entry{Room: room, ID: id, Owner: o.self, Created: created, Settings: settings})
 	span.End(err)
 	return o.withSettings(e, err)
 }
 
 // withSettings completes the entry in an answer of the leader, which omits the settings. A new owner without them would bring back older ones.
-func (o owners) withSettings(e ownership.Entry, err error) (directory.Ownership, error) {
+func (o owners) withSettings(e raft.Entry, err error) (directory.Ownership, error) {
 	if err != nil || e.Settings != "" {
 		return directoryOwnership(e), err
 	}
@@ -93,8 +93,8 @@ func (o owners) Reassign(ctx context.Context, room mesh.RoomName, epoch uint64, 
 
 // Watch implements directory.Owners.
 func (o owners) Watch(f func(mesh.RoomName, directory.Ownership, bool)) (cancel func()) {
-	return o.table.Watch(func(e ownership.Event) {
-		f(e.Entry.Room, directoryOwnership(e.Entry), e.Type == ownership.Set)
+	return o.table.Watch(func(e raft.Event) {
+		f(e.Entry.Room, directoryOwnership(e.Entry), e.Type == raft.Set)
 	})
 }
 
@@ -117,7 +117,7 @@ func (o owners) MarkDeleted(ctx context.Context, id mesh.RoomID) error {
 		}
 		return data[max(len(data)-tombstonesPerRecord*tombstoneBytes, 0):], nil
 	})
-	if errors.Is(err, ownership.ErrTableFull) { // Projects have taken all records, and rooms must still end.
+	if errors.Is(err, raft.ErrTableFull) { // Projects have taken all records, and rooms must still end.
 		return nil
 	}
 	return err
@@ -144,11 +144,11 @@ func tombstoneOf(id mesh.RoomID) (key, tombstone string) {
 // records adapts the records of package ownership to revocation.Table.
 type records struct{ table recordTable }
 
-// recordTable is what records needs of an *ownership.Ownership.
+// recordTable is what records needs of an *raft.Ownership.
 type recordTable interface {
 	CaughtUp() bool
 	Update(ctx context.Context, key string, change func(string) (string, error)) error
-	Records() (all []ownership.Record, known bool, changed <-chan struct{})
+	Records() (all []raft.Record, known bool, changed <-chan struct{})
 }
 
 // Update implements revocation.Table.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 )
 
 // lateTable catches up, and gets its record, after a number of calls.
@@ -13,13 +13,13 @@ type lateTable struct {
 	recordTable
 	calls   int
 	changed chan struct{}
-	all     []ownership.Record
+	all     []raft.Record
 }
 
 func (l *lateTable) step() {
 	if l.calls--; l.calls == 0 {
 		close(l.changed)
-		l.changed, l.all = make(chan struct{}), []ownership.Record{{Key: "revoked"}}
+		l.changed, l.all = make(chan struct{}), []raft.Record{{Key: "revoked"}}
 	}
 }
 
@@ -28,7 +28,7 @@ func (l *lateTable) CaughtUp() bool {
 	return l.all != nil
 }
 
-func (l *lateTable) Records() ([]ownership.Record, bool, <-chan struct{}) {
+func (l *lateTable) Records() ([]raft.Record, bool, <-chan struct{}) {
 	defer l.step()
 	return l.all, true, l.changed
 }

@@ -18,7 +18,7 @@ type listenPort struct {
 // listenPorts returns all ports the node will bind.
 func (c *Config) listenPorts() []listenPort {
 	all := netip.IPv6Unspecified()
-	media := all // package sfm binds each interface separately
+	media := all // package sfu binds each interface separately
 	if c.Media.IncludeLoopback && c.HTTP.Listen.Addr().IsLoopback() {
 		media = c.HTTP.Listen.Addr()
 	}

@@ -10,13 +10,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/calls/auth"
-	"github.com/meridian-sfu/meridian/calls/push"
-	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
-	"github.com/meridian-sfu/meridian/node/internal/registry"
-	"github.com/meridian-sfu/meridian/node/sfm/description"
+	"github.com/meridian-sfu/meridian/services/calls/auth"
+	"github.com/meridian-sfu/meridian/services/calls/push"
+	"github.com/meridian-sfu/meridian/sfu/description"
+	"github.com/meridian-sfu/meridian/tenant/account"
+	"github.com/meridian-sfu/meridian/tenant/project"
+	"github.com/meridian-sfu/meridian/tenant/registry"
 )
 
 // minSealKey is the number of characters of the shortest seal key.

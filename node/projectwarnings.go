@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/userinput"
-	"github.com/meridian-sfu/meridian/node/sfm/description"
+	"github.com/meridian-sfu/meridian/sfu/description"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // projectWarnings is api.Deps.ProjectWarnings. Such settings are not refused, because a region or a database may be about to follow.

@@ -53,7 +53,7 @@ func (c *Config) finder() publicaddr.Config {
 func (c *Config) at(found []netip.Addr) Config {
 	d := c.withURLs()
 	if c.offersFound() {
-		sc := d.sfm()
+		sc := d.sfu()
 		sc.Public, sc.HideOwn = func() []netip.Addr { return found }, c.onlySTUN()
 		offer, _ := sc.Offer() // The list is empty after an error, which New and MediaOffer then report.
 		d.Media.Addresses, d.Media.Exclude = offer.Addresses, nil
@@ -139,7 +139,7 @@ func (c *Config) ownAddress() netip.Addr {
 	if c.Host != nil {
 		return c.Host.Addr()
 	}
-	sc := c.sfm()
+	sc := c.sfu()
 	sc.Advertised, sc.Listen, sc.IncludeLoopback = nil, nil, false
 	offer, _ := sc.Offer() // A machine without a network has only loopback.
 	if len(offer.Addresses) == 0 {

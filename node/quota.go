@@ -7,15 +7,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/internal/quota"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/signal"
-	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/signal"
+	"github.com/meridian-sfu/meridian/tenant/project"
+	"github.com/meridian-sfu/meridian/tenant/quota"
 )
 
 // This file applies the limits of projects. Whatever opens a room or brings a participant takes a place first. The directory and the rooms hold a
@@ -33,7 +33,7 @@ func (n *Node) buildQuota(reg prometheus.Registerer) error {
 	n.quota = quota.New(quota.Deps{
 		Cluster: n.cluster, Projects: n.projects, Present: n.quotas.isPresent, Recordings: n.quotas.recordingPlaces, Bytes: n.quotas.projectBytes,
 		Subscribers: func(f func(mesh.Project, int64, int64) int64) {
-			n.sfm.SetCeilings(f)
+			n.sfu.SetCeilings(f)
 			n.recordings.SetCeilings(f)
 		},
 	}, reg)
@@ -45,7 +45,7 @@ type projectQuotas struct {
 	cfg        *Config
 	projects   *project.Table
 	quota      *quota.Quota
-	ownership  *ownership.Ownership
+	ownership  *raft.Ownership
 	directory  *directory.Directory
 	rooms      *localroom.Registry
 	recordings *recording.Service

@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/node/internal/publicaddr"
 	"github.com/meridian-sfu/meridian/node/reachability"
-	"github.com/meridian-sfu/meridian/node/sfm"
+	"github.com/meridian-sfu/meridian/sfu"
 )
 
 // addressTestTimeout is how long a node waits for a test packet. Another node needs two round trips and a half to send it.
@@ -29,7 +29,7 @@ func (n *Node) reachability() *reachability.Monitor {
 type reachabilityProber struct {
 	cfg       *Config
 	gossip    *gossip.Gossip
-	sfm       *sfm.SFM
+	sfu       *sfu.SFU
 	finder    *publicaddr.Finder
 	observing *cluster.Observers
 	checker   *reachability.Checker
@@ -40,9 +40,9 @@ type reachabilityProber struct {
 // clientAddresses returns the addresses at which clients connect to this node.
 func (rp *reachabilityProber) clientAddresses() reachability.Addresses {
 	d := reachability.Addresses{URL: "http" + strings.TrimPrefix(rp.address.clientURL(), "ws")}
-	for _, a := range rp.sfm.Addresses() {
-		d.UDP = append(d.UDP, netip.AddrPortFrom(a, uint16(rp.sfm.UDPPort())))
-		if port := rp.sfm.TCPPort(); port != 0 {
+	for _, a := range rp.sfu.Addresses() {
+		d.UDP = append(d.UDP, netip.AddrPortFrom(a, uint16(rp.sfu.UDPPort())))
+		if port := rp.sfu.TCPPort(); port != 0 {
 			d.TCP = append(d.TCP, netip.AddrPortFrom(a, uint16(port)))
 		}
 	}
@@ -61,7 +61,7 @@ func (rp *reachabilityProber) askObservers(ctx context.Context) (reports []publi
 func (rp *reachabilityProber) testAddress(ctx context.Context, addr netip.Addr, by publicaddr.Senders) bool {
 	token, arrived, done := rp.checker.Expect()
 	defer done()
-	to := netip.AddrPortFrom(addr, uint16(rp.sfm.UDPPort()))
+	to := netip.AddrPortFrom(addr, uint16(rp.sfu.UDPPort()))
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithTimeout(ctx, addressTestTimeout)

@@ -13,17 +13,17 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/participant"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/signal"
-	"github.com/meridian-sfu/meridian/node/webhook"
-	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/services/webhook"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/sfu/participant"
+	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
 const (
@@ -138,7 +138,7 @@ func (ra *roomsAPI) ClientURL(id mesh.NodeID) string {
 // recordedRooms adapts the directory and the rooms of this node to package recording.
 type recordedRooms struct {
 	directory *directory.Directory
-	ownership *ownership.Ownership
+	ownership *raft.Ownership
 	calls     *callBridge
 	entrance  participant.Rooms
 }

@@ -6,11 +6,11 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
 // edgeFailedKey is the context key that marks a resume which the client's own edge has not accepted.

@@ -9,12 +9,12 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 	"github.com/meridian-sfu/meridian/internal/audit"
-	"github.com/meridian-sfu/meridian/internal/sharedconfig"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/limits"
 	"github.com/meridian-sfu/meridian/node/warnings"
-	"github.com/meridian-sfu/meridian/node/webhook"
+	"github.com/meridian-sfu/meridian/services/webhook"
+	"github.com/meridian-sfu/meridian/sfu/limits"
 )
 
 // reloadable reports whether a key of the configuration can change while the node runs.

@@ -12,8 +12,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/revocation"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/tenant/revocation"
 )
 
 // This file makes a removal and a withdrawn permission hold against the tokens that the participant already has.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/sfm/description"
-	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/sfu/description"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/sfu/signal"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // This file applies the operator's rules for rooms: who may open one, and which codecs may be published in it.

@@ -8,18 +8,18 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/ingress"
-	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/agents"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/internal/dispatch"
-	"github.com/meridian-sfu/meridian/node/internal/quota"
-	"github.com/meridian-sfu/meridian/node/revocation"
-	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/services/agents"
+	"github.com/meridian-sfu/meridian/services/ingress"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/tenant/quota"
+	"github.com/meridian-sfu/meridian/tenant/revocation"
 )
 
 // roomsAPI implements the server API's methods for rooms. The directory forwards them to the owners of the rooms.
@@ -28,7 +28,7 @@ type roomsAPI struct {
 	quota       *quota.Quota
 	gossip      *gossip.Gossip
 	cluster     *cluster.Cluster
-	ownership   *ownership.Ownership
+	ownership   *raft.Ownership
 	revocations *revocation.Store
 	directory   *directory.Directory
 	ingresses   *ingress.Service
@@ -91,7 +91,7 @@ func (ra *roomsAPI) CheckList() error {
 }
 
 // roomNames returns the names of all rooms that may be open.
-func roomNames(table *ownership.Ownership, dir *directory.Directory) (names []mesh.RoomName) {
+func roomNames(table *raft.Ownership, dir *directory.Directory) (names []mesh.RoomName) {
 	for _, e := range table.Entries() {
 		names = append(names, e.Room)
 	}

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade"
+	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/localroom"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
 )
 
 // This file tells the rooms what their timelines say of the mesh: the ways of sources, the node's load, and the nodes that fail.

@@ -8,16 +8,16 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/calls/call"
-	"github.com/meridian-sfu/meridian/internal/cluster"
-	"github.com/meridian-sfu/meridian/internal/db"
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/internal/journal"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/services/calls/call"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/signal"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // This file connects the timelines of sessions to the database and to a collector.

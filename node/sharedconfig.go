@@ -13,13 +13,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/raft"
+	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/sharedconfig"
 	"github.com/meridian-sfu/meridian/node/api"
 )
 
@@ -47,7 +47,7 @@ type sharedFollower struct {
 	log       *slog.Logger
 	settings  *liveConfig
 	configs   *configReloader
-	ownership *ownership.Ownership
+	ownership *raft.Ownership
 	cluster   *cluster.Cluster
 
 	check, tell *cluster.Method[[]byte, api.SharedResult]
@@ -61,7 +61,7 @@ type sharedFollower struct {
 
 func (n *Node) wireSharedConfig() {
 	n.shared = sharedFollower{cfg: &n.cfg, log: n.log, settings: &n.settings, configs: &n.configs, ownership: n.ownership, cluster: n.cluster}
-	service := n.cluster.Service("config", cluster.Limits{RequestBytes: 2 * ownership.MaxRecordBytes, AnswerBytes: 2 * ownership.MaxRecordBytes, Parallel: 8})
+	service := n.cluster.Service("config", cluster.Limits{RequestBytes: 2 * raft.MaxRecordBytes, AnswerBytes: 2 * raft.MaxRecordBytes, Parallel: 8})
 	method := func(name string, answer func([]byte) api.SharedResult) *cluster.Method[[]byte, api.SharedResult] {
 		return cluster.NewMethod(service, name, sharedTimeout/2, func(_ context.Context, _ mesh.NodeID, sealed *[]byte) (*api.SharedResult, error) {
 			if n.cfg.Shared == nil {
@@ -112,7 +112,7 @@ func (sf *sharedFollower) follow(ctx context.Context) error {
 		return nil
 	}
 	if own := sf.settings.get().Shared.Document; own.Version > sf.ownership.Record(sharedRecord).Version {
-		if err := sf.put(ctx, own); err != nil && !errors.Is(err, ownership.ErrStaleVersion) {
+		if err := sf.put(ctx, own); err != nil && !errors.Is(err, raft.ErrStaleVersion) {
 			return err
 		}
 	}
@@ -134,7 +134,7 @@ func (sf *sharedFollower) follow(ctx context.Context) error {
 func (sf *sharedFollower) put(ctx context.Context, doc sharedconfig.Document) error {
 	ctx, cancel := context.WithTimeout(ctx, sharedTimeout)
 	defer cancel()
-	return sf.ownership.Put(ctx, ownership.Record{Key: sharedRecord, Version: doc.Version, Data: string(doc.Sealed)})
+	return sf.ownership.Put(ctx, raft.Record{Key: sharedRecord, Version: doc.Version, Data: string(doc.Sealed)})
 }
 
 // try checks a proposed version against this node's own configuration.
@@ -193,7 +193,7 @@ func (sf *sharedFollower) change(ctx context.Context, sealed []byte) (*api.Share
 		}
 	}
 	switch err := sf.put(ctx, doc); {
-	case errors.Is(err, ownership.ErrStaleVersion):
+	case errors.Is(err, raft.ErrStaleVersion):
 		return nil, httpapi.New(http.StatusConflict, "the shared configuration was changed meanwhile", "make your change again in the new version")
 	case err != nil:
 		return nil, httpapi.New(http.StatusServiceUnavailable, "no quorum confirmed the change in time, but it may still take effect", "see 'meridian status'")

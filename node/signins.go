@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/revocation"
+	"github.com/meridian-sfu/meridian/tenant/account"
+	"github.com/meridian-sfu/meridian/tenant/revocation"
 )
 
 // signInRoom stands for the room in the revocation of a sign-in, whose ID stands for the participant.

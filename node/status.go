@@ -10,20 +10,20 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade"
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/internal/cluster"
-	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/room"
-	"github.com/meridian-sfu/meridian/node/sfm"
 	"github.com/meridian-sfu/meridian/node/survey"
 	"github.com/meridian-sfu/meridian/node/warnings"
-	"github.com/meridian-sfu/meridian/node/webhook"
+	"github.com/meridian-sfu/meridian/services/webhook"
+	"github.com/meridian-sfu/meridian/sfu"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/room"
 )
 
 // statusReporter describes the node and its mesh for the status API and the console.
@@ -32,7 +32,7 @@ type statusReporter struct {
 	started   time.Time
 	gossip    *gossip.Gossip
 	cluster   *cluster.Cluster
-	ownership *ownership.Ownership
+	ownership *raft.Ownership
 	cascade   *cascade.Cascade
 	directory *directory.Directory
 	rooms     *localroom.Registry
@@ -182,7 +182,7 @@ func roomStatus(m mesh.Room) api.RoomStatus {
 	}
 }
 
-func receptionStatus(s sfm.EndpointStats) *api.ReceptionStatus {
+func receptionStatus(s sfu.EndpointStats) *api.ReceptionStatus {
 	out := &api.ReceptionStatus{
 		Estimate: s.Estimate, Used: s.Used, Wish: s.Wish, QueueMs: milliseconds(s.Way.Queue), Loss: s.Way.Loss, State: s.Way.State.String(),
 		Sources: []api.SubscriptionStatus{},

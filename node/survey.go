@@ -12,8 +12,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/usage"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/survey"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
 )
 
 // Limits of a view, which keep it far below the maximum size of an answer in package survey.

@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/signal"
-	"github.com/meridian-sfu/meridian/node/turn"
+	"github.com/meridian-sfu/meridian/sfu/signal"
+	"github.com/meridian-sfu/meridian/sfu/turn"
 )
 
 // TURNConfig configures the relay for clients whose network allows only web traffic, and other TURN servers for clients.
@@ -100,7 +100,7 @@ func (n *Node) buildTURN(reg prometheus.Registerer) (err error) {
 		return n.cfg.turn(netip.Addr{})
 	}
 	n.turn, err = turn.New(current(), turn.Deps{
-		Relay: n.sfm.Relay, Addresses: n.sfm.Addresses, Keys: n.keys.current, URLs: func() []string { return current().URLs },
+		Relay: n.sfu.Relay, Addresses: n.sfu.Addresses, Keys: n.keys.current, URLs: func() []string { return current().URLs },
 	}, n.log, reg)
 	if err != nil {
 		return fmt.Errorf("node: turn.udp_port: %w", err)

@@ -10,12 +10,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/usage"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/room"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/room"
 )
 
 // This file takes the samples of the node's history.

@@ -5,22 +5,22 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meridian-sfu/meridian/admission"
-	"github.com/meridian-sfu/meridian/calls"
+	"github.com/meridian-sfu/meridian/cluster/pki"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/gossip"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/ingress"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/node/backup"
 	"github.com/meridian-sfu/meridian/node/health"
 	"github.com/meridian-sfu/meridian/node/internal/journal"
 	"github.com/meridian-sfu/meridian/node/internal/publicaddr"
-	"github.com/meridian-sfu/meridian/node/internal/registry"
 	"github.com/meridian-sfu/meridian/node/warnings"
-	"github.com/meridian-sfu/meridian/node/webhook"
-	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/services/calls"
+	"github.com/meridian-sfu/meridian/services/ingress"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/services/webhook"
+	"github.com/meridian-sfu/meridian/tenant/registry"
 )
 
 // diagnostics collects the warnings of all components.
@@ -28,8 +28,8 @@ type diagnostics struct {
 	cfg        *Config
 	registry   *registry.Registry
 	gossip     *gossip.Gossip
-	ownership  *ownership.Ownership
-	admission  *admission.CertManager
+	ownership  *raft.Ownership
+	admission  *pki.CertManager
 	calls      *calls.Service
 	sessions   *journal.Journal
 	geo        *geo.File

@@ -20,10 +20,10 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/webhook"
+	"github.com/meridian-sfu/meridian/services/webhook"
+	"github.com/meridian-sfu/meridian/sfu/directory"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // Webhook is a URL of an application that gets the events of rooms, and the API key whose secret signs them. Without a key it is the alphabetically

@@ -7,14 +7,14 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/meridian-sfu/meridian/ingress"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/sfm"
-	"github.com/meridian-sfu/meridian/node/signal"
-	"github.com/meridian-sfu/meridian/node/whip"
+	"github.com/meridian-sfu/meridian/services/ingress"
+	"github.com/meridian-sfu/meridian/sfu"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/signal"
+	"github.com/meridian-sfu/meridian/sfu/whip"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file admits the clients of WHIP and WHEP, which publish and watch with HTTP alone.
@@ -129,7 +129,7 @@ func whipRefusal(err error) error {
 }
 
 func readWHIPOffer(sdp string) ([]whip.Media, error) {
-	offered, err := sfm.ReadOffer(sdp)
+	offered, err := sfu.ReadOffer(sdp)
 	out := make([]whip.Media, len(offered))
 	for i, m := range offered {
 		out[i] = whip.Media(m)
@@ -173,7 +173,7 @@ func (g whipGuest) Join(ctx context.Context, media []whip.Media, c whip.Client) 
 func (g whipGuest) join(ctx context.Context, media []whip.Media, terms localroom.PeerTerms, c whip.Client) (p *localroom.PeerSession, err error) {
 	for _, m := range media {
 		if g.req.Permission.CanPublish {
-			terms.Publish = append(terms.Publish, sfm.OfferedMedia(m))
+			terms.Publish = append(terms.Publish, sfu.OfferedMedia(m))
 		}
 	}
 	err = g.enter(ctx, func(req signal.JoinRequest) (err error) {

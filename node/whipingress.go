@@ -6,12 +6,12 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/meridian-sfu/meridian/ingress"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
-	"github.com/meridian-sfu/meridian/node/localroom"
-	"github.com/meridian-sfu/meridian/node/whip"
+	"github.com/meridian-sfu/meridian/services/ingress"
+	"github.com/meridian-sfu/meridian/sfu/localroom"
+	"github.com/meridian-sfu/meridian/sfu/whip"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file admits WHIP encoders that have the stream key of an ingress in place of an access token.

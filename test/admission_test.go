@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/node"
@@ -45,7 +45,7 @@ func TestMeshFromTokens(t *testing.T) {
 
 	cfg := machine("us-east")
 	cfg.Mesh.Bootstrap, cfg.Mesh.IssuerFile = true, file("issuer.pem", string(issuerPEM))
-	require.NoError(t, admission.Obtain(ctx, cfg.Admission(), testLogger(t, "us-east")))
+	require.NoError(t, pki.Obtain(ctx, cfg.Admission(), testLogger(t, "us-east")))
 	var kept lockedBuffer
 	cfg.Audit = &kept
 	nodes := []*testNode{runNode(t, cfg)}
@@ -54,10 +54,10 @@ func TestMeshFromTokens(t *testing.T) {
 	out := make(chan error, 1) // error with which the revoked node ends
 	for _, region := range []mesh.Region{"eu-west", "ap-south"} {
 		cfg := machine(region)
-		text, err := admission.MintToken(ca, region, 1, time.Hour)
+		text, err := pki.MintToken(ca, region, 1, time.Hour)
 		require.NoError(t, err)
 		cfg.Mesh.Seeds, cfg.Mesh.JoinTokenFile = seeds, file("token-"+string(region), text)
-		require.NoError(t, admission.Obtain(ctx, cfg.Admission(), testLogger(t, string(region))))
+		require.NoError(t, pki.Obtain(ctx, cfg.Admission(), testLogger(t, string(region))))
 		if region == "eu-west" {
 			nodes = append(nodes, runRevoked(t, cfg, out))
 		} else {
@@ -73,14 +73,14 @@ func TestMeshFromTokens(t *testing.T) {
 	cfg = machine("ap-south")
 	cfg.ID, cfg.Mesh.CertFile, cfg.Mesh.KeyFile = "ap-south-2", filepath.Join(dir, "second.crt"), filepath.Join(dir, "second.key")
 	cfg.Mesh.Seeds, cfg.Mesh.JoinTokenFile = []string{nodes[1].cfg.Mesh.Listen.String()}, used
-	require.ErrorContains(t, admission.Obtain(ctx, cfg.Admission(), testLogger(t, "second")), "was used already")
+	require.ErrorContains(t, pki.Obtain(ctx, cfg.Admission(), testLogger(t, "second")), "was used already")
 
 	// A revoked node loses its links and cannot rejoin with its certificate.
-	list, err := admission.Revoke(ca, "", admission.Revocation{Token: "some other"}, time.Now())
+	list, err := pki.Revoke(ca, "", pki.Revocation{Token: "some other"}, time.Now())
 	require.NoError(t, err)
-	list, err = admission.Revoke(ca, list, admission.Revocation{Node: "eu-west"}, time.Now())
+	list, err = pki.Revoke(ca, list, pki.Revocation{Node: "eu-west"}, time.Now())
 	require.NoError(t, err)
-	require.NoError(t, admission.Tell(ctx, nodes[2].cfg.Mesh.Listen.String(), ca.Fingerprint(), list))
+	require.NoError(t, pki.Tell(ctx, nodes[2].cfg.Mesh.Listen.String(), ca.Fingerprint(), list))
 	for _, n := range []*testNode{nodes[0], nodes[2]} {
 		require.Eventually(t, func() bool {
 			_, there := n.gossip.Lookup("eu-west")
@@ -100,7 +100,7 @@ func TestMeshFromTokens(t *testing.T) {
 		require.Eventuallyf(t, func() bool { return strings.Contains(kept.String(), line) }, patience(t), 10*time.Millisecond,
 			"the audit log of the node with the issuer lacks %s", line)
 	}
-	require.ErrorContains(t, admission.Obtain(ctx, nodes[1].cfg.Admission(), testLogger(t, "eu-west")), "the token is older")
+	require.ErrorContains(t, pki.Obtain(ctx, nodes[1].cfg.Admission(), testLogger(t, "eu-west")), "the token is older")
 }
 
 // runRevoked runs a node that has to stop when it is revoked.

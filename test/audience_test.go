@@ -15,9 +15,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/token"
-	"github.com/meridian-sfu/meridian/node/room"
+	"github.com/meridian-sfu/meridian/sfu/room"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // dialHall opens the signalling of a client of the room "hall", with compression like a browser.

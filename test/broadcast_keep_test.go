@@ -16,10 +16,10 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
-	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // recorderOf returns the token of a host in the room "stage" who may record.

@@ -13,7 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/report"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // A camera and a microphone have about 140 kbit/s, so a ceiling of 64 leaves only audio. Go's SDK ignores REMB.

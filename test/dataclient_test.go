@@ -17,9 +17,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
-	"github.com/meridian-sfu/meridian/node/sfm"
-	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/sfu"
+	"github.com/meridian-sfu/meridian/sfu/signal"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // dataClient is a client with its own implementation of the protocol, for tests that the Go SDK does not support. It sends data and no media.
@@ -67,7 +67,7 @@ func enterForData(t *testing.T, n *testNode, name string, grant token.Grant, dea
 	close(c.gate)
 	c.pub, c.sub = c.connection(livekit.SignalTarget_PUBLISHER), c.connection(livekit.SignalTarget_SUBSCRIBER)
 	ordered, again := false, uint16(0)
-	for label, init := range map[string]*webrtc.DataChannelInit{"_reliable": nil, "_lossy": {Ordered: &ordered, MaxRetransmits: &again}, sfm.LabelDataTracks: {Ordered: &ordered, MaxRetransmits: &again}} {
+	for label, init := range map[string]*webrtc.DataChannelInit{"_reliable": nil, "_lossy": {Ordered: &ordered, MaxRetransmits: &again}, sfu.LabelDataTracks: {Ordered: &ordered, MaxRetransmits: &again}} {
 		dc, err := c.pub.CreateDataChannel(label, init)
 		require.NoError(t, err)
 		c.up[label] = dc
@@ -98,7 +98,7 @@ func enterForData(t *testing.T, n *testNode, name string, grant token.Grant, dea
 	})
 	c.dial("")
 	c.offer(1)
-	c.eventually("may send", func() bool { return c.open["up_reliable"] && c.open["up_lossy"] && c.open["up"+sfm.LabelDataTracks] })
+	c.eventually("may send", func() bool { return c.open["up_reliable"] && c.open["up_lossy"] && c.open["up"+sfu.LabelDataTracks] })
 	return c
 }
 

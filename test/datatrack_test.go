@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/meridian-sfu/meridian/node/sfm"
+	"github.com/meridian-sfu/meridian/sfu"
 )
 
 func dataPacket(handle, frame uint16, payload string) []byte {
@@ -88,14 +88,14 @@ func TestDataTracksCrossRegions(t *testing.T) {
 		frame := uint16(0)
 		send := func() {
 			frame++
-			require.NoError(t, alice.up[sfm.LabelDataTracks].Send(dataPacket(7, frame, "point")))
-			require.NoError(t, alice.up[sfm.LabelDataTracks].Send(dataPacket(9, frame, "of no track")))
+			require.NoError(t, alice.up[sfu.LabelDataTracks].Send(dataPacket(7, frame, "point")))
+			require.NoError(t, alice.up[sfu.LabelDataTracks].Send(dataPacket(9, frame, "of no track")))
 		}
-		count := func(c *dataClient) int { c.mu.Lock(); defer c.mu.Unlock(); return len(c.got[sfm.LabelDataTracks]) }
+		count := func(c *dataClient) int { c.mu.Lock(); defer c.mu.Unlock(); return len(c.got[sfu.LabelDataTracks]) }
 		require.Eventually(t, func() bool { send(); return count(bob) > 5 && count(chandra) > 5 }, patience(t), 10*time.Millisecond)
 		for c, h := range handle {
 			c.note(func() {
-				for _, b := range c.got[sfm.LabelDataTracks] {
+				for _, b := range c.got[sfu.LabelDataTracks] {
 					require.Equal(t, "point", string(b[12:]))
 					require.Equal(t, h, binary.BigEndian.Uint16(b[2:]))
 				}

@@ -10,10 +10,10 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/tests3"
+	"github.com/meridian-sfu/meridian/bench/lab/tests3"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/backup"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
 func TestScheduledBackupsAreEncryptedByDefault(t *testing.T) {

@@ -22,9 +22,9 @@ import (
 	"github.com/pion/webrtc/v4"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
-	"github.com/meridian-sfu/meridian/recording/track"
+	"github.com/meridian-sfu/meridian/services/recording/track"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // encoder publishes video by WHIP. Like OBS and ffmpeg, it ignores requests for keyframes.
@@ -164,7 +164,7 @@ func ranks[T cmp.Ordered](values []T) (out []int) {
 // The timestamps of B-frames go back (RFC 6184 §5.1). They keep their order in a recording, and for a viewer at another node who joins late.
 func TestWHIPWithBFrames(t *testing.T) {
 	testneed.SlowWithRace(t)
-	clip := readFrames(t, "../recording/track/testdata/h264-bframes.mkv")
+	clip := readFrames(t, "../services/recording/track/testdata/h264-bframes.mkv")
 	inVirtualTime(t, func(t *testing.T) {
 		us, eu := startRecordingMesh(t)
 		e := newEncoder(t, us, webrtc.MimeTypeH264, "")

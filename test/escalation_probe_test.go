@@ -11,8 +11,8 @@ import (
 
 	"github.com/livekit/protocol/livekit"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testpasskey"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testpasskey"
 )
 
 // This file finds out what a secret of TestARightNeverGrows can do, by trying. A right is a text such as

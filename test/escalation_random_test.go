@@ -51,7 +51,7 @@ func documentedRoutes(t *testing.T) routeList {
 	list.guarded = append(list.guarded, "POST /v1/meeting/join")
 	require.Greater(t, len(list.guarded), 100)
 
-	text, err := os.ReadFile("../calls/api/openapi.yaml")
+	text, err := os.ReadFile("../services/calls/api/openapi.yaml")
 	require.NoError(t, err)
 	var api struct {
 		Paths      map[string]map[string]any

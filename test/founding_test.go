@@ -15,8 +15,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // machines returns the configurations of nodes with these names. The first founds the mesh, and is the seed of the others. Certificates lie outside the

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/node/room"
+	"github.com/meridian-sfu/meridian/sfu/room"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // incoming counts the flows from one node to each of the others, by source. Standby flows do not count.

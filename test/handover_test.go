@@ -19,14 +19,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble/pionnet"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
-	"github.com/meridian-sfu/meridian/internal/token"
-	nodemedia "github.com/meridian-sfu/meridian/node/media"
-	"github.com/meridian-sfu/meridian/node/sfm/handover"
+	"github.com/meridian-sfu/meridian/sfu/handover"
+	nodemedia "github.com/meridian-sfu/meridian/sfu/media"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testbubble/pionnet"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // mover is a client with one peer connection that resumes as a browser does, which the Go SDK cannot.

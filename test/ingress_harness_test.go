@@ -23,8 +23,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 const (

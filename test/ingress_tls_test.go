@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testnode"
 )
 
 func TestEncoderAtTheWrongPortOrWithFailingTLSIsLogged(t *testing.T) {

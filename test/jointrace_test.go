@@ -12,8 +12,8 @@ import (
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 // otlpReceiver is an OpenTelemetry collector. It keeps the received spans by trace, each as "node: name".

@@ -13,12 +13,12 @@ import (
 
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble/pionnet"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testbubble/pionnet"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // clientsInLondon puts the machines of a test in virtual time on the map.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
+	"github.com/meridian-sfu/meridian/test/support/testhosts"
 )
 
 // A node that starts right after boot waits until IPv6 has checked its listen address (RFC 4862 §5.4). The error names an address that another

@@ -12,7 +12,7 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // With the default limits, 10,000 listeners that only signal get into one room on three nodes, every node counts them all, and none is sent

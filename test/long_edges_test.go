@@ -19,13 +19,13 @@ import (
 	lksdk "github.com/livekit/server-sdk-go/v2"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // The clients of these tests are in London. Each node has the name of its region.

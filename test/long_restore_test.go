@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/test/support/testdb"
 )
 
 // The nodes share an encrypted folder. The backup of PostgreSQL is restored into PostgreSQL, and into SQLite.

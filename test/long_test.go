@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/recording/timeline"
+	"github.com/meridian-sfu/meridian/services/recording/timeline"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // Three processes of the last release are replaced by this source's, one after the other: drain, stop, and start on the same data folder.

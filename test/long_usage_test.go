@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/bench/load"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // The load generator runs two projects on three processes, with clients that come and go. Halfway a node gets SIGKILL, late in a second, when it has

@@ -19,9 +19,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // matrixName returns what lk-jwt-service calls a room or a participant: the SHA-256 of its parts as a JSON array, in base64 with + and /.

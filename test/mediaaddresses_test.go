@@ -10,7 +10,7 @@ import (
 	"github.com/pion/webrtc/v4"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
+	"github.com/meridian-sfu/meridian/test/support/testhosts"
 )
 
 // A node with several interfaces behind a 1:1 NAT receives media at all its addresses, over UDP and TCP, from outside and from its own network. It

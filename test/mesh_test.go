@@ -16,10 +16,10 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/node/room"
+	"github.com/meridian-sfu/meridian/sfu/room"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // A call with one participant in each of three regions, with the Go SDK and one or two peer connections.

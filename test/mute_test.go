@@ -13,7 +13,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node"
-	"github.com/meridian-sfu/meridian/node/directory"
+	"github.com/meridian-sfu/meridian/sfu/directory"
 )
 
 // bot sends on separate tracks, which the SDK does not mute. It signals sent for each packet.

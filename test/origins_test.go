@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/geo"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble/pionnet"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/test/support/testbubble/pionnet"
 )
 
 // The view and the metrics of a node follow its present clients. They need no learning.

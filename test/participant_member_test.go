@@ -18,8 +18,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/participant"
-	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/sfu/participant"
+	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
 // ingress is a participant without WebRTC that keeps what its room tells it.

@@ -17,13 +17,13 @@ import (
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/calls/store"
-	"github.com/meridian-sfu/meridian/internal/account"
+	"github.com/meridian-sfu/meridian/bench/lab/testpasskey"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/testkit/testpasskey"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/services/calls/store"
+	"github.com/meridian-sfu/meridian/tenant/account"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 const passkeysPage = "https://call.example.org"

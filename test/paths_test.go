@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
+	"github.com/meridian-sfu/meridian/test/support/testhosts"
 )
 
 // A tunnel (WireGuard, Tailscale, 6in4) carries packets of 1280 bytes. Two nodes connect through it and forward a call, whether the tunnel ends on their

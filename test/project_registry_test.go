@@ -10,10 +10,10 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/backup"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // openRoomsAt returns the names of an application's rooms, with their metadata.
@@ -39,7 +39,7 @@ func TestProjectsAreKeptByEachNode(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
 		voter, watcher := nodes[0], nodes[1]
-		require.Equal(t, ownership.RoleWatcher, watcher.ownership.Status().Role)
+		require.Equal(t, raft.RoleWatcher, watcher.ownership.Status().Role)
 
 		t.Log("a key works on every node at once, and on none once it is withdrawn")
 		shop, bank := watcher.newApplication(t, "shop"), voter.newApplication(t, "bank")

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // A project that has used up its space in Raft is told so at once, loses nothing, and stops no other.

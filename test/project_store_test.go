@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 func TestTimelinesStayInTheirProjectAndEndWithIt(t *testing.T) {

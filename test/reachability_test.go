@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/reachability"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 // Other nodes detect that clients cannot reach a node, and the reason.

@@ -15,11 +15,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 const (
@@ -331,7 +331,7 @@ func TestDeletionOutlastsItsTombstone(t *testing.T) {
 		_, err := nodes[0].roomClient().DeleteRoom(t.Context(), &livekit.DeleteRoomRequest{Room: "r"})
 		require.NoError(t, err)
 		records, _, _ := nodes[0].ownership.Records()
-		list := records[slices.IndexFunc(records, func(r ownership.Record) bool { return strings.HasPrefix(r.Key, "deleted/") })]
+		list := records[slices.IndexFunc(records, func(r raft.Record) bool { return strings.HasPrefix(r.Key, "deleted/") })]
 		for range 512 { // as later deletions would
 			list.Version, list.Data = list.Version+1, "8 bytes."
 			require.NoError(t, nodes[0].ownership.Put(t.Context(), list))

@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/testkit/tests3"
+	"github.com/meridian-sfu/meridian/bench/lab/tests3"
 	"github.com/meridian-sfu/meridian/node/backup"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 func TestScheduledBackupsOutliveEachNode(t *testing.T) {

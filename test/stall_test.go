@@ -8,7 +8,7 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 // livekit-client joins anew 10 s after it is told that its own connection is lost (RTCEngine.ts, scheduleLostQualityReconnect).

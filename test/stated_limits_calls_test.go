@@ -12,10 +12,10 @@ import (
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/account"
+	"github.com/meridian-sfu/meridian/bench/lab/testpasskey"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testpasskey"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/account"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 type object = map[string]any

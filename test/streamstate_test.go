@@ -7,7 +7,7 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"github.com/pion/rtcp"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // The path to a client has the bandwidth for one of two cameras of 300 kbit/s: it gets the speaker's. The client is informed that the other source is

@@ -13,11 +13,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/token"
-	"github.com/meridian-sfu/meridian/node/room"
-	"github.com/meridian-sfu/meridian/node/sfm"
-	"github.com/meridian-sfu/meridian/node/sfm/description"
+	"github.com/meridian-sfu/meridian/sfu"
+	"github.com/meridian-sfu/meridian/sfu/description"
+	"github.com/meridian-sfu/meridian/sfu/room"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // A participant whose node drains keeps its ID and those of its sources on the next node, and nobody sees it leave.
@@ -82,7 +82,7 @@ func TestClientClosesItsMediaBeforeItArrives(t *testing.T) {
 			time.Sleep(200 * time.Millisecond)
 			for _, s := range sessions {
 				if string(s.Participant()) == alice.joined.GetParticipant().GetSid() {
-					s.StateChanged(sfm.Failed)
+					s.StateChanged(sfu.Failed)
 				}
 			}
 			time.Sleep(time.Second)

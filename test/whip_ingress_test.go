@@ -19,9 +19,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/media/videoheader"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // whipStudio is a mesh of two nodes with a WHIP ingress for the participant "encoder" of the room "stage".
@@ -401,7 +401,7 @@ func TestWHIPIngressSwitchesSimulcastLayers(t *testing.T) {
 func TestWHIPIngressTranscodes(t *testing.T) {
 	testneed.Programs(t, "ffmpeg")
 	t.Parallel()
-	clip := readFrames(t, "../recording/track/testdata/h264.mkv")
+	clip := readFrames(t, "../services/recording/track/testdata/h264.mkv")
 	s := newWHIPStudio(t, &livekit.CreateIngressRequest{
 		Video: &livekit.IngressVideoOptions{Name: "program", EncodingOptions: &livekit.IngressVideoOptions_Options{Options: &livekit.IngressVideoEncodingOptions{
 			VideoCodec: livekit.VideoCodec_VP8,

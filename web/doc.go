@@ -6,7 +6,7 @@
 //	        ── POST /v1/edge ─► server_url + token     (node/api)
 //	        ── /v1/recordings ► start, stop, consent   (the connected node)
 //	        ── GET /console ──► console.html, assets/* (this package), fed by /v1/mesh, /v1/sessions and /v1/projects
-//	        ── WebSocket ─────► signalling of an edge  (node/signal)
+//	        ── WebSocket ─────► signalling of an edge  (sfu/signal)
 //
 // # Entry points
 //

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
+	"github.com/meridian-sfu/meridian/bench/lab/cellular"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/bench/stage"
-	"github.com/meridian-sfu/meridian/internal/testkit/cellular"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // HomeAddr and AwayAddr are the addresses of the servers. Each place has its own network, so any port is free.

@@ -8,9 +8,9 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/cellular"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
-	"github.com/meridian-sfu/meridian/internal/testkit/cellular"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // This file plays Config.Network on the access link of one person.

@@ -7,7 +7,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 )
 
 // Sizes in pixels.

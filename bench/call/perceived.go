@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/cellular"
 	"github.com/meridian-sfu/meridian/internal/stats"
-	"github.com/meridian-sfu/meridian/internal/testkit/cellular"
 )
 
 // perception is a report of web/e2e/perceived.mjs.

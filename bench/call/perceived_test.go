@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/cellular"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/bench/lab/cellular"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 )
 
 // Of 12 s of speech, 5 arrive after 100 ms, 1 is lost in a stall, and the rest is 600 ms late. All is quieter and noisy.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // In the fault "crowd" the victim has more participants, with the plain SDK. They are hidden and send nothing. Some receive the sound of one

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/internal/session"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/machine"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
 	"github.com/meridian-sfu/meridian/internal/session/verdict"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 

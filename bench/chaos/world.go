@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/chaos/internal/sim"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // processWorld runs the nodes of a random run as processes, each in a network namespace.

@@ -9,13 +9,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/cascade"
 	"github.com/meridian-sfu/meridian/cascade/route"
 	"github.com/meridian-sfu/meridian/cascade/upstream"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // Nodes: publisher's, subscriber's, the latter's neighbour, and two possible relays.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/child"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/bench/trunk"
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // Hosts, and the port on which TCP listens at b.

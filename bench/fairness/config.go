@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/bench/trunk"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // Controls are the congestion controls that a Config may choose for TCP. The kernel must have them.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/bench/trunk"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // Result is the result of one run.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/load"
 	"github.com/meridian-sfu/meridian/internal/media/srtp"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 func TestForwardsOnlyMarkedStreamsOfTheRoom(t *testing.T) {

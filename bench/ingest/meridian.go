@@ -8,7 +8,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // server is a contestant's way to take and show the stream of a scene, one at a time.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/browser"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 const (

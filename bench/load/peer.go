@@ -183,7 +183,7 @@ func (p *peer) local(d webrtc.SessionDescription) (*livekit.SessionDescription, 
 	return &livekit.SessionDescription{Type: d.Type.String(), Sdp: p.pc.LocalDescription().SDP}, nil
 }
 
-// closePatience is the maximum time for closing a connection. Occasionally one never closes (node/sfm, connection.close, explains
+// closePatience is the maximum time for closing a connection. Occasionally one never closes (sfu, connection.close, explains
 // why).
 const closePatience = 5 * time.Second
 

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/apiclient"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
+	"github.com/meridian-sfu/meridian/test/support/testnode"
 )
 
 func TestRelayed(t *testing.T) {

@@ -26,7 +26,7 @@ type Rendition struct {
 	Bitrate float64 `yaml:"bits_per_second"`
 }
 
-// defaultHLS returns what a node makes of a composition at 720p (recording/internal/hls). Caches is an assumption.
+// defaultHLS returns what a node makes of a composition at 720p (services/recording/internal/hls). Caches is an assumption.
 func defaultHLS() HLS {
 	return HLS{Renditions: []Rendition{{180, 375e3}, {360, 1060e3}, {720, 8 * composedVideo}}, AudioRate: 8 * composedSound, Segment: 1, Caches: 10}
 }

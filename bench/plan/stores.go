@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	nodeConnections  = 9  // of each node to PostgreSQL (internal/db/sqldb)
+	nodeConnections  = 9  // of each node to PostgreSQL (cluster/db/sqldb)
 	spareConnections = 10 // for the server's own use and for operators
 	leastDatabaseGB  = 20
 	// PostgreSQL keeps so many bytes for an hour of a session, for so many hours (docs/operations/sessions.md).

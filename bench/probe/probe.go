@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/browser"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/stats"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // Node is a node of the mesh. Its region also names its host.

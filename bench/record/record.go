@@ -28,11 +28,11 @@ import (
 	"github.com/meridian-sfu/meridian/bench/load"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
-	"github.com/meridian-sfu/meridian/recording/storage"
-	"github.com/meridian-sfu/meridian/recording/timeline"
-	"github.com/meridian-sfu/meridian/recording/track"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/timeline"
+	"github.com/meridian-sfu/meridian/services/recording/track"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // Mesh is a mesh on this machine. Its lists are by node.

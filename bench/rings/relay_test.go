@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/calls/store"
-	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
+	"github.com/meridian-sfu/meridian/services/calls/store"
+	"github.com/meridian-sfu/meridian/test/support/testdb"
 )
 
 func TestRelayLeadsToTheDatabase(t *testing.T) {

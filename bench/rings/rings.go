@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testpush"
 	"github.com/meridian-sfu/meridian/internal/stats"
-	"github.com/meridian-sfu/meridian/internal/testkit/testpush"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/stats"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // Config describes the measurement.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 )
 
 // Config describes a call and one person's path to it.

@@ -10,9 +10,9 @@ import (
 	"github.com/meridian-sfu/meridian/bench/internal/browser"
 	"github.com/meridian-sfu/meridian/bench/internal/label"
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 const speakerHost = "speaker"

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // patience is the maximum time for a program to become ready.

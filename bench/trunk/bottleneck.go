@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/internal/stats"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // A sender has adapted to a bottleneck when its traffic fits for settledTime.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 )
 
 // Cell is a set of path conditions and a media rate. Both directions of the path are alike.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/machine"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 )
 
 // grid is the interval in which packets leave the sender and the emulator: waking up for each packet would cost more than the

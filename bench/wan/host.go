@@ -8,7 +8,7 @@ import (
 	"os/exec"
 	"sync/atomic"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/netns"
+	"github.com/meridian-sfu/meridian/bench/lab/netns"
 )
 
 // Device is the name of every host's network interface.

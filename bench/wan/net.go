@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/netns"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/bench/lab/netns"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 )
 
 // Net is a running network. All methods may be called concurrently.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/machine"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 )
 
 // MaxInFlight is the largest number of packets the router holds. Further packets are dropped and counted as overflow.

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/netns"
+	"github.com/meridian-sfu/meridian/bench/lab/netns"
 )
 
 const tunPath = "/dev/net/tun"

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 )
 
 // MaxHosts is the largest number of hosts in a Topology.

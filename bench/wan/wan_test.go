@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // up creates a network. Without namespaces it skips the test.

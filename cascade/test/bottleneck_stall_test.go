@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // A path that holds all packets for a moment and then delivers them at once is not a bottleneck. A router that changes

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // queueing lets time pass and returns the length of the path's queue in each millisecond. With RATE_PRINT=1 it prints

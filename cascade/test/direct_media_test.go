@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // Everything that does not depend on windows and queues of lanes also holds for direct lanes.

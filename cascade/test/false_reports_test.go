@@ -10,7 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/fec"
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // A peer with false reports only harms itself, and still gets its audio.

@@ -14,7 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/sender"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // The delay that a hop adds to 20 Mbit/s beyond the propagation, in virtual time, because packets are gathered for one

@@ -12,7 +12,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // publisherClock is a clock of a publisher's machine. At true time t it shows a value in units of rate, with an error

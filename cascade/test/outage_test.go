@@ -12,7 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/rate"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // decoder shows pictures while no packet is missing, and again after a keyframe.

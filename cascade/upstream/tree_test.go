@@ -13,7 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // listener notes the longest time without a packet.

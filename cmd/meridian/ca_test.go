@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/cmd/internal/admin"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -34,7 +34,7 @@ func TestCACommands(t *testing.T) {
 	text, err := run("ca", "token", "--dir", dir, "--region", "eu-west", "--uses", "3", "--ttl", "24h")
 	require.NoError(t, err)
 	require.Equal(t, 1, strings.Count(text, "\n"), "one line, to be stored in a file")
-	token, err := admission.ParseToken(text)
+	token, err := pki.ParseToken(text)
 	require.NoError(t, err)
 	require.Equal(t, mesh.Region("eu-west"), token.Region)
 	require.Equal(t, 3, token.Uses)

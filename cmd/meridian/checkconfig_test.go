@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
@@ -81,7 +81,7 @@ func TestCheckConfigJoinMeans(t *testing.T) {
 	ca, err := meshnet.NewCA("test", time.Hour)
 	require.NoError(t, err)
 	token := func(region mesh.Region, ttl time.Duration) string {
-		text, err := admission.MintToken(ca, region, 1, ttl)
+		text, err := pki.MintToken(ca, region, 1, ttl)
 		require.NoError(t, err)
 		return text
 	}

@@ -26,9 +26,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testnode"
 )
 
 var anyLoopbackPort = netip.MustParseAddrPort("127.0.0.1:0")

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
 
@@ -45,10 +45,10 @@ func TestInitLeavesNoRootKeyOnTheNode(t *testing.T) {
 		require.NotEqual(t, meshnet.CAKeyFile, d.Name())
 		return err
 	}))
-	invite := func(args ...string) *admission.Invited {
+	invite := func(args ...string) *pki.Invited {
 		line, err := run(append([]string{"invite", "--config", filepath.Join(dir, "meridian.yaml")}, args...)...)
 		require.NoError(t, err)
-		invited, err := admission.ParseInvitation(line)
+		invited, err := pki.ParseInvitation(line)
 		require.NoError(t, err)
 		return invited
 	}
@@ -81,5 +81,5 @@ func TestInitLeavesNoRootKeyOnTheNode(t *testing.T) {
 	line, err := run("invite", "--config", filepath.Join(dir, "meridian.yaml"))
 	require.NoError(t, err)
 	token := regexp.MustCompile(`mjt1\.\S+`).FindString(line)
-	require.NoError(t, ca.VerifyStatement("mjt1", token, new(admission.Token)))
+	require.NoError(t, ca.VerifyStatement("mjt1", token, new(pki.Token)))
 }

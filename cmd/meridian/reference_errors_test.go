@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/reference"
+	"github.com/meridian-sfu/meridian/test/support/reference"
 )
 
 func TestReferenceErrors(t *testing.T) {
@@ -28,12 +28,12 @@ func TestReferenceErrors(t *testing.T) {
 	explain("disconnects", protocolNames(t, "LeaveReason", livekit.DisconnectReason_name), "Reason")
 	explain("requests", protocolNames(t, "RequestReason", livekit.RequestResponse_Reason_name)[1:], "Reason") // without OK
 	explain("subscriptions", protocolNames(t, "SubscriptionError", livekit.SubscriptionError_name), "Error")
-	explain("close codes of signalling", closeCodes(t, "node/signal", "CloseCode"), "Code")
+	explain("close codes of signalling", closeCodes(t, "sfu/signal", "CloseCode"), "Code")
 	explain("server API", twirpCodes(t), "Status", "Code")
 	explain("calls", refusals["calls"], "Status", "Code")
-	explain("close codes of the inbox", closeCodes(t, "calls/api", "websocket.StatusCode"), "Code")
+	explain("close codes of the inbox", closeCodes(t, "services/calls/api", "websocket.StatusCode"), "Code")
 	explain("agents", refusals["agents"], "Status", "Message")
-	explain("close codes of agents", closeCodes(t, "node/agents", "websocket.StatusCode"), "Code")
+	explain("close codes of agents", closeCodes(t, "services/agents", "websocket.StatusCode"), "Code")
 	explain("others", refusals["others"], "Status", "Message")
 	for _, part := range []string{"WHIP", "edges", "recordings", "broadcasts", "operators"} { // these errors bring their own way out
 		for _, row := range refusals[part] {
@@ -62,16 +62,16 @@ var refusalForms = map[string]map[string]refusalForm{
 		"httpapi.New":         {part: "others", columns: []int{1}},
 		"httpapi.WriteJSON":   {}, // notCaughtUp, which the page's introduction has
 	},
-	"node/localroom": {"signal.RefusedError": {part: "joins", columns: []int{1}}},
-	"node/signal": {
+	"sfu/localroom": {"signal.RefusedError": {part: "joins", columns: []int{1}}},
+	"sfu/signal": {
 		"RefusedError":  {part: "joins", columns: []int{1}},
 		"unauthorized":  {part: "joins", status: http.StatusUnauthorized, columns: []int{0}},
 		"badRequest":    {part: "joins", status: http.StatusBadRequest, columns: []int{0}},
 		"httpapi.New":   {part: "joins", columns: []int{1}},
 		"w.WriteHeader": {}, // a wrong path or method, without a text
 	},
-	"node/agents": {"deny": {part: "agents", columns: []int{2}}},
-	"node/whip": {
+	"services/agents": {"deny": {part: "agents", columns: []int{2}}},
+	"sfu/whip": {
 		"httpapi.Coded": {part: "WHIP", columns: []int{2, 3}},
 		"unsupported":   {part: "WHIP", status: http.StatusUnprocessableEntity, columns: []int{formatted}, hint: "change the client's settings"},
 	},
@@ -87,9 +87,9 @@ var refusalForms = map[string]map[string]refusalForm{
 		"Refusal": {part: "calls", columns: []int{1}},
 		"":        {part: "calls", columns: []int{2}}, // the table in refusalOf
 	},
-	"node/internal/broadcast": {"httpapi.Coded": {part: "broadcasts", columns: []int{2, 3}}},
-	"calls/api":               {"httpapi.Coded": {part: "calls", columns: []int{1}}},
-	"internal/account":        {"httpapi.Coded": {part: "calls", columns: []int{1}}},
+	"services/broadcast": {"httpapi.Coded": {part: "broadcasts", columns: []int{2, 3}}},
+	"services/calls/api": {"httpapi.Coded": {part: "calls", columns: []int{1}}},
+	"tenant/account":     {"httpapi.Coded": {part: "calls", columns: []int{1}}},
 }
 
 // partOfFile overrides the part of a form, for the files that serve a group of routes.
@@ -184,7 +184,7 @@ func twirpCodes(t *testing.T) (rows [][]string) {
 
 // tokenErrors returns the reasons for which a token is invalid.
 func tokenErrors(t *testing.T) [][]string {
-	source := sourceOf(t, "internal/token")
+	source := sourceOf(t, "tenant/token")
 	rows := [][]string{{source.Text(source.Value("ErrRevoked"))}}
 	for _, use := range source.Uses() {
 		if use.Func == "Verify" && use.Of == "fmt.Errorf" {
@@ -196,7 +196,7 @@ func tokenErrors(t *testing.T) [][]string {
 
 // protocolNames returns the constants of a type in package signal by their names in the protocol, which are those that SDKs show.
 func protocolNames(t *testing.T, typeName string, names map[int32]string) (rows [][]string) {
-	constants, err := sourceOf(t, "node/signal").Constants(typeName)
+	constants, err := sourceOf(t, "sfu/signal").Constants(typeName)
 	require.NoError(t, err)
 	for _, c := range constants {
 		require.Contains(t, names, int32(c.Value), "the protocol has no %s", c.Name)

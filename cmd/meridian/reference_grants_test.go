@@ -10,15 +10,15 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/reference"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/reference"
 )
 
 func TestReferenceGrants(t *testing.T) {
-	comments := sourceOf(t, "internal/token").Comments("wire", "json")
+	comments := sourceOf(t, "tenant/token").Comments("wire", "json")
 	var claims, own, grants [][]string
 	for _, name := range slices.Sorted(maps.Keys(comments)) {
-		assert.NotEmpty(t, comments[name], "%s has no description: write a comment above its field in internal/token", name)
+		assert.NotEmpty(t, comments[name], "%s has no description: write a comment above its field in tenant/token", name)
 		row := []string{reference.Code(name), comments[name]}
 		if strings.HasPrefix(name, "meridian") {
 			own = append(own, row)

@@ -18,9 +18,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
-	"github.com/meridian-sfu/meridian/internal/testkit/reference"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/test/support/reference"
+	"github.com/meridian-sfu/meridian/test/support/testnode"
 )
 
 // metric is a family of series.

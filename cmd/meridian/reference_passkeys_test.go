@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testpasskey"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/bench/lab/testpasskey"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file gets the tokens of people who sign in with passkeys, for tokenKinds.

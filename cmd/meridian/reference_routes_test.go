@@ -17,13 +17,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/reference"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
-	"github.com/meridian-sfu/meridian/node/agents"
 	"github.com/meridian-sfu/meridian/node/certificate"
 	"github.com/meridian-sfu/meridian/node/reachability"
+	"github.com/meridian-sfu/meridian/services/agents"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/reference"
+	"github.com/meridian-sfu/meridian/test/support/testnode"
 )
 
 // routeMethods ends with DELETE, which ends a session of WHIP.
@@ -44,8 +44,8 @@ func possibleRoutes(t *testing.T) []string {
 			paths = append(paths, api.Text(use.Args[0]))
 		}
 	}
-	// A test in calls/api compares this description with the routes of the calls API.
-	description, err := os.ReadFile(filepath.Join(repository, "calls/api/openapi.yaml"))
+	// A test in services/calls/api compares this description with the routes of the calls API.
+	description, err := os.ReadFile(filepath.Join(repository, "services/calls/api/openapi.yaml"))
 	require.NoError(t, err)
 	for _, m := range regexp.MustCompile(`(?m)^  (/\S+):$`).FindAllStringSubmatch(string(description), -1) {
 		paths = append(paths, m[1])

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/reference"
+	"github.com/meridian-sfu/meridian/test/support/reference"
 )
 
 // The files reference_*_test.go enumerate what the program offers to people. Each enumeration serves up to two tests.

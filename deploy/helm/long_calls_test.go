@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/apiclient"
-	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testhosts"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // TestPodsCarryCalls runs a mesh of three regions, one for each value of network, on machines behind a NAT. A second mesh has only hostNetwork.

@@ -15,7 +15,7 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
+	"github.com/meridian-sfu/meridian/test/support/testhosts"
 )
 
 const (

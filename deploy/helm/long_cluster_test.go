@@ -24,8 +24,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
-	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testhosts"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 const (

@@ -241,7 +241,7 @@ type Room struct {
 
 	LimitedAt     time.Time // when MaxParticipants was set; it does not affect participants that joined earlier
 	AskedMetadata uint64    // hash of the metadata it was created with: creating it again with the same metadata changes nothing
-	Agents        string    // the agents that were sent for, and their jobs: see package node/internal/dispatch
+	Agents        string    // the agents that were sent for, and their jobs: see package internal/dispatch
 }
 
 // DataMessage is a message on a participant's data channel. Payload is opaque to the mesh. The receiving edge has added the sender

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 )
 
 // BenchmarkLongLossyPath sends 18.4 Mbit/s over a path with 150 ms RTT and 0.1 % loss for five seconds, as direct media and as QUIC

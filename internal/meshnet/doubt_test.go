@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // After a path was dead for six seconds, QUIC still waits for its next retransmission. After Doubt a new connection is dialled at

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // Verifies the sd_notify(3) messages by which systemd waits for the end of a drain.

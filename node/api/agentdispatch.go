@@ -9,8 +9,8 @@ import (
 	"github.com/livekit/protocol/livekit"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/internal/dispatch"
 )
 
 // Dispatcher sends agents into rooms. It is an optional part of Rooms: without it, the methods for agents are unimplemented.

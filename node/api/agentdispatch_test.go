@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
-	"github.com/meridian-sfu/meridian/node/internal/dispatch"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 func (f *fakeRooms) CreateDispatch(_ context.Context, room mesh.RoomName, d dispatch.Dispatch) error {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file writes requests to the audit log. Methods of the server API that make changes are created by auditedRPC; other routes use audited or changing.

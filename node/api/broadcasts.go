@@ -11,9 +11,9 @@ import (
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
-	"github.com/meridian-sfu/meridian/internal/token"
-	"github.com/meridian-sfu/meridian/node/internal/broadcast"
+	"github.com/meridian-sfu/meridian/services/broadcast"
+	"github.com/meridian-sfu/meridian/tenant/project"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file serves the links to watch a room: to its hosts, and to viewers, who have nothing but a link's code.

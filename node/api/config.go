@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // TokenPolicy determines who gets an access token from POST /v1/edge.

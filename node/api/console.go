@@ -9,7 +9,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // This file lists the routes of named operators and of their console, and has what those share.

@@ -8,9 +8,9 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/meridian-sfu/meridian/recording"
-	"github.com/meridian-sfu/meridian/recording/compose"
-	"github.com/meridian-sfu/meridian/recording/timeline"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/services/recording/compose"
+	"github.com/meridian-sfu/meridian/services/recording/timeline"
 )
 
 // This file converts the parts of egress requests that say how picture and sound are encoded.

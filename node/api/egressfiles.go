@@ -7,9 +7,9 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/meridian-sfu/meridian/recording"
-	"github.com/meridian-sfu/meridian/recording/compose"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/services/recording/compose"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
 // This file converts the parts of egress requests that say where files go: their names and their storage.

@@ -11,8 +11,8 @@ import (
 	"github.com/livekit/protocol/livekit"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/recording"
-	"github.com/meridian-sfu/meridian/recording/compose"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/services/recording/compose"
 )
 
 // This file converts the outputs of egress requests: files, segments, images and streams.

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/recording"
-	"github.com/meridian-sfu/meridian/recording/compose"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/services/recording/compose"
 )
 
 // This file converts requests of the egress API. A field that is set and not served is refused by its name, also one of a later protocol.

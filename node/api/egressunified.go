@@ -10,9 +10,9 @@ import (
 	"github.com/livekit/protocol/livekit"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/recording"
-	"github.com/meridian-sfu/meridian/recording/compose"
-	"github.com/meridian-sfu/meridian/recording/timeline"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/services/recording/compose"
+	"github.com/meridian-sfu/meridian/services/recording/timeline"
 )
 
 // This file converts the request of StartEgress, which has one source and a list of outputs of any kind.

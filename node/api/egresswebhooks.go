@@ -7,7 +7,7 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/services/recording"
 )
 
 var egressEvents = []string{"egress_started", "egress_updated", "egress_ended"}

@@ -14,9 +14,9 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
-	"github.com/meridian-sfu/meridian/recording"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // This file serves HLS to a CDN. All viewers have the same URLs and get the same answers. A CDN is one address, so the limit for an address does

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
+	"github.com/meridian-sfu/meridian/tenant/account"
 )
 
 // This file has the routes by which operators sign in with passkeys, and manage their own devices.

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/account"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file says what the token of a named operator allows. The role is in the token, so the console works while the database is away.

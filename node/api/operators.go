@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/tenant/account"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // This file has the routes by which administrators invite, list, change and remove operators.

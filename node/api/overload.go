@@ -7,7 +7,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/overload"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file says which requests an overloaded node sheds. It always serves health checks, operators, and the lists of edges by which clients fail over.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
-	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/userinput"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // This file reads the bodies of the routes of projects, and applies a JSON merge patch (RFC 7396) to a project.

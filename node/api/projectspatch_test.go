@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 func TestTwoWritersKeepEachOthersWebhooks(t *testing.T) {

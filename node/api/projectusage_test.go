@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 const shopUsageToken = "mpa_shop_usage"

@@ -18,9 +18,9 @@ import (
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
-	"github.com/meridian-sfu/meridian/recording"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file makes and serves links to the outputs of recordings. Any node serves them, to whoever has the link:

@@ -12,11 +12,11 @@ import (
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/userinput"
-	"github.com/meridian-sfu/meridian/recording"
-	"github.com/meridian-sfu/meridian/recording/compose"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/services/recording/compose"
+	"github.com/meridian-sfu/meridian/tenant/project"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file serves the recordings of a room to its participants, who have nothing but their token for that room, and those of all rooms

@@ -15,7 +15,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 var sessionTargets = []string{"/v1/sessions", "/v1/sessions/report?room=r", "/v1/sessions/PA_A", "/v1/sessions/overview"}

@@ -4,9 +4,9 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
-	"github.com/meridian-sfu/meridian/internal/sharedconfig"
 )
 
 // SharedChange is the answer of POST /v1/config.

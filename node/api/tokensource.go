@@ -18,7 +18,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 const maxTokenRequest = 64 << 10 // bytes

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
 // An archive is a tar file with regular files only:

@@ -16,13 +16,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/bench/lab/tests3"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
-	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
-	"github.com/meridian-sfu/meridian/internal/testkit/tests3"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/calls/store"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
+	"github.com/meridian-sfu/meridian/test/support/testdb"
 )
 
 const (

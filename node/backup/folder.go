@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/meridian-sfu/meridian/internal/sharedconfig"
+	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 )
 
 // treatment is what a backup does with a file or folder in a node's data folder.

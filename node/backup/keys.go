@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
 // This file has the keys of scheduled backups. Without backup.storage.key, the key is derived from a secret that a

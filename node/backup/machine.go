@@ -11,8 +11,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/meridian-sfu/meridian/internal/db/sqldb"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
 // Machine is the node on whose machine a backup is made.

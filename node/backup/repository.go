@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
 const (

@@ -15,11 +15,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/meridian-sfu/meridian/internal/db/sqldb"
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
+	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/sharedconfig"
-	"github.com/meridian-sfu/meridian/node/internal/registry"
+	"github.com/meridian-sfu/meridian/tenant/registry"
 )
 
 // Parts selects what Restore puts back.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
 // storageRestore fills a folder or bucket that nodes share. Its methods do nothing for nil.

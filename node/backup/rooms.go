@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
-	"github.com/meridian-sfu/meridian/node/internal/dispatch"
+	"github.com/meridian-sfu/meridian/services/calls/call"
 )
 
 const (

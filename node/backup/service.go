@@ -11,9 +11,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/cluster"
-	"github.com/meridian-sfu/meridian/internal/db"
-	"github.com/meridian-sfu/meridian/internal/db/sqldb"
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )

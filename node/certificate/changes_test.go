@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testacme"
+	"github.com/meridian-sfu/meridian/test/support/testacme"
 )
 
 // obtain runs the Manager until it has a new certificate, and fails if an order does.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
-	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/challengepb"
 )

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/meshpb/knockpb"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 const (

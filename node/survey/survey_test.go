@@ -13,11 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/surveypb"
-	"github.com/meridian-sfu/meridian/internal/testkit/clustertest"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/clustertest"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 var discard = slog.New(slog.DiscardHandler)

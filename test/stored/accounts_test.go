@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testpasskey"
+	"github.com/meridian-sfu/meridian/bench/lab/testpasskey"
 )
 
 // This file makes and asks for the accounts that nodes store since release 0.4.

@@ -15,13 +15,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/recording/storage"
-	"github.com/meridian-sfu/meridian/recording/timeline"
-	"github.com/meridian-sfu/meridian/recording/track"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/timeline"
+	"github.com/meridian-sfu/meridian/services/recording/track"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file has the questions that are put to the release and to today's code alike.
@@ -45,11 +45,11 @@ var storageKey = strings.Repeat("0", 64)
 
 // answers is answers.json.
 type answers struct {
-	Stopped   time.Time       `json:"stopped"`  // when the node stopped
-	Receiver  string          `json:"receiver"` // the address to which the waiting webhook events go
-	JoinToken admission.Token `json:"join_token"`
-	Epoch     uint64          `json:"epoch"`   // the highest of a room
-	Project   *projectKeys    `json:"project"` // nil for a release without projects and backups
+	Stopped   time.Time    `json:"stopped"`  // when the node stopped
+	Receiver  string       `json:"receiver"` // the address to which the waiting webhook events go
+	JoinToken pki.Token    `json:"join_token"`
+	Epoch     uint64       `json:"epoch"`   // the highest of a room
+	Project   *projectKeys `json:"project"` // nil for a release without projects and backups
 	// Accounts and Links are nil for a release before 0.4.
 	Accounts *accountSecrets `json:"accounts"`
 	Links    *linkSecrets    `json:"links"`

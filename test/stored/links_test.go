@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file makes and asks for links to meetings and broadcasts, ingresses, and HLS.

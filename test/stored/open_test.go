@@ -23,15 +23,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 
-	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/testkit/reference"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/backup"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/reference"
 )
 
 func TestWhatTheReleaseStoredOpens(t *testing.T) {
@@ -67,8 +67,8 @@ func testDataFolder(t *testing.T, folder string) {
 
 		_, known := parts.Gossip.Remembered(secondNode)
 		assert.True(t, known, "the node remembers the other member")
-		use := ownership.TokenUse{Token: want.JoinToken.ID, Uses: want.JoinToken.Uses, Expires: want.JoinToken.Expires, Spender: "new", Now: time.Now().Unix()}
-		assert.ErrorIs(t, parts.Ownership.Spend(t.Context(), use), ownership.ErrTokenSpent)
+		use := raft.TokenUse{Token: want.JoinToken.ID, Uses: want.JoinToken.Uses, Expires: want.JoinToken.Expires, Spender: "new", Now: time.Now().Unix()}
+		assert.ErrorIs(t, parts.Ownership.Spend(t.Context(), use), raft.ErrTokenSpent)
 		c.twirp("RoomService/CreateRoom", `{"name":"new"}`)
 		room, _ := parts.Ownership.Lookup("new")
 		assert.Greater(t, room.Epoch, want.Epoch, "no epoch is used twice")

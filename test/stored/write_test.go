@@ -18,11 +18,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/admission"
-	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/cluster/pki"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/recording/timeline"
+	"github.com/meridian-sfu/meridian/services/recording/timeline"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // This file uses the program of a release as an operator and an application would, and keeps what it has stored.
@@ -48,7 +48,7 @@ func writeRelease(t *testing.T) {
 	p.run("ca", "issuer")
 	joinToken := p.run("ca", "token", "--region", "eu-west")
 	writeFile(t, filepath.Join(p.dir, "join-token"), joinToken)
-	a.JoinToken, err = admission.ParseToken(string(joinToken))
+	a.JoinToken, err = pki.ParseToken(string(joinToken))
 	require.NoError(t, err)
 	firstMesh := freeAddress(t)
 	first := p.configure(firstNode, a.Receiver, fmt.Sprintf(`
@@ -118,7 +118,7 @@ recording: {storage: {folder: encrypted, key: %q}}`, freeAddress(t), firstMesh, 
 
 // fillLog opens and closes rooms until Raft's log is long enough for a snapshot.
 func fillLog(c client) {
-	for i := range ownership.DefaultConfig().SnapshotThreshold / 2 {
+	for i := range raft.DefaultConfig().SnapshotThreshold / 2 {
 		c.twirp("RoomService/CreateRoom", fmt.Sprintf(`{"name":"%d"}`, i))
 		c.twirp("RoomService/DeleteRoom", fmt.Sprintf(`{"room":"%d"}`, i))
 	}

@@ -11,11 +11,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/calls/store"
-	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
-	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/services/calls/store"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/testdb"
+	"github.com/meridian-sfu/meridian/test/support/testhosts"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 const nodeConfig = `

@@ -20,7 +20,7 @@
 //
 // # Machines
 //
-// A page about one computer runs in a temporary folder. Several machines are hosts of internal/testkit/testhosts, and need root. The scripts
+// A page about one computer runs in a temporary folder. Several machines are hosts of test/support/testhosts, and need root. The scripts
 // in testdata/bin stand in for scp and systemctl there. three-machines.md needs booted machines, so terraform/check/boot follows it.
 //
 // The web app needs npm and Chromium, so its test has the build tag long:

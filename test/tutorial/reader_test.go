@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testpage"
+	"github.com/meridian-sfu/meridian/test/support/testpage"
 )
 
 // reader follows the steps of a page. Its methods must be called on the test's goroutine.

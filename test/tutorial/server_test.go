@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testhosts"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // server is a machine that runs a node as deploy/systemd describes. Its shells see folders of the test in place of /etc, /var and

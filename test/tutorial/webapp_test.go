@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testhosts"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // TestWebApp builds the app of the tutorial, and lets two people meet in it (testdata/meet.mjs). It leaves a screenshot in

@@ -13,7 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/loss"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // slidingTest is an encoder, a decoder with its tracker, and the path between them.

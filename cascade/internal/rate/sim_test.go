@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // simPath is a bottleneck with a tail-drop queue behind random loss. It is told the time and needs no goroutines, so

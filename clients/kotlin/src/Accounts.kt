@@ -1,4 +1,4 @@
-// The accounts of people who sign in with passkeys, as calls/api/openapi.yaml describes them.
+// The accounts of people who sign in with passkeys, as services/calls/api/openapi.yaml describes them.
 package meridian.client
 
 import java.time.Instant

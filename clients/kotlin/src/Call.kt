@@ -1,4 +1,4 @@
-// Calls and the messages of the inbox, as calls/api/openapi.yaml describes them.
+// Calls and the messages of the inbox, as services/calls/api/openapi.yaml describes them.
 package meridian.client
 
 import java.time.Instant

@@ -1,4 +1,4 @@
-// Users, their links and how they sign in, as calls/api/openapi.yaml describes them.
+// Users, their links and how they sign in, as services/calls/api/openapi.yaml describes them.
 package meridian.client
 
 import java.time.Instant

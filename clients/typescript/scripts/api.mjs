@@ -4,16 +4,16 @@ import { fileURLToPath } from 'node:url'
 import redocly from '@redocly/openapi-core'
 import generate, { astToString } from 'openapi-typescript'
 
-const description = new URL('../../../calls/api/openapi.yaml', import.meta.url)
+const description = new URL('../../../services/calls/api/openapi.yaml', import.meta.url)
 const types = new URL('../src/schema.ts', import.meta.url)
 
 // The inbox answers 101, which that rule takes for no success.
 const config = await redocly.createConfig({ extends: ['recommended-strict'], rules: { 'operation-2xx-response': 'off' } })
 const problems = await redocly.lint({ ref: fileURLToPath(description), config })
-for (const p of problems) console.error(`calls/api/openapi.yaml ${p.location[0]?.pointer}: ${p.message} (${p.ruleId})`)
+for (const p of problems) console.error(`services/calls/api/openapi.yaml ${p.location[0]?.pointer}: ${p.message} (${p.ruleId})`)
 if (problems.length > 0) process.exit(1)
 
-const text = `// Code generated from calls/api/openapi.yaml by 'npm run api'. DO NOT EDIT.\n${astToString(await generate(description))}`
+const text = `// Code generated from services/calls/api/openapi.yaml by 'npm run api'. DO NOT EDIT.\n${astToString(await generate(description))}`
 if (!process.argv.includes('--check')) writeFileSync(types, text)
 else if (readFileSync(types, 'utf8') !== text) {
   console.error("src/schema.ts is stale: run 'npm run api' in clients/typescript")

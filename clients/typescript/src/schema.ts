@@ -1,4 +1,4 @@
-// Code generated from calls/api/openapi.yaml by 'npm run api'. DO NOT EDIT.
+// Code generated from services/calls/api/openapi.yaml by 'npm run api'. DO NOT EDIT.
 export interface paths {
     "/v1/calls": {
         parameters: {

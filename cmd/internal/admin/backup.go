@@ -22,8 +22,8 @@ import (
 	"github.com/meridian-sfu/meridian/cmd/internal/nodeapi"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/backup"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // backupTime is how long a node may take for a backup.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -93,8 +93,8 @@ needs no network.`,
 			if err != nil {
 				return cli.UsageError("--region: %w", err)
 			}
-			if uses < 1 || uses > admission.MaxTokenUses {
-				return cli.UsageError("--uses must be 1 to %d, not %d", admission.MaxTokenUses, uses)
+			if uses < 1 || uses > pki.MaxTokenUses {
+				return cli.UsageError("--uses must be 1 to %d, not %d", pki.MaxTokenUses, uses)
 			}
 			if ttl <= 0 {
 				return cli.UsageError("--ttl must be positive, not %s", ttl)
@@ -103,9 +103,9 @@ needs no network.`,
 			if err != nil {
 				return err
 			}
-			mint := admission.MintToken
+			mint := pki.MintToken
 			if perDay {
-				mint = admission.MintDailyToken
+				mint = pki.MintDailyToken
 			}
 			token, err := mint(ca, r, uses, ttl)
 			if err != nil {
@@ -147,7 +147,7 @@ sent. Nodes use only the latest list, so --tell first adds the entries of that n
 			if err != nil {
 				return err
 			}
-			if what == (admission.Revocation{}) && len(tell) == 0 {
+			if what == (pki.Revocation{}) && len(tell) == 0 {
 				return cli.UsageError("nothing to revoke: use --node, --issuer or --token")
 			}
 			ca, err := openCA(dir)
@@ -156,10 +156,10 @@ sent. Nodes use only the latest list, so --tell first adds the entries of that n
 			}
 			file := filepath.Join(dir, RevokedFile)
 			list, err := os.ReadFile(file)
-			if err != nil && (what == (admission.Revocation{}) || !errors.Is(err, os.ErrNotExist)) {
+			if err != nil && (what == (pki.Revocation{}) || !errors.Is(err, os.ErrNotExist)) {
 				return err
 			}
-			text, err := admission.Revoke(ca, string(list), what, time.Now())
+			text, err := pki.Revoke(ca, string(list), what, time.Now())
 			if err != nil {
 				return err
 			}
@@ -190,7 +190,7 @@ sent. Nodes use only the latest list, so --tell first adds the entries of that n
 
 // sendRevocations completes a list by that of a node, stores it, and sends it there.
 func sendRevocations(cmd *cobra.Command, addr string, ca *meshnet.CA, file, list string, node mesh.NodeID) (string, error) {
-	list, notMember, err := admission.Consult(cmd.Context(), addr, ca, list, node)
+	list, notMember, err := pki.Consult(cmd.Context(), addr, ca, list, node)
 	if err != nil {
 		return "", err
 	}
@@ -200,26 +200,26 @@ func sendRevocations(cmd *cobra.Command, addr string, ca *meshnet.CA, file, list
 	if err := os.WriteFile(file, []byte(list+"\n"), 0o600); err != nil {
 		return "", err
 	}
-	return list, admission.Tell(cmd.Context(), addr, ca.Fingerprint(), list)
+	return list, pki.Tell(cmd.Context(), addr, ca.Fingerprint(), list)
 }
 
 // revocation converts the flags to a revocation.
-func revocation(node, issuer, token string) (what admission.Revocation, err error) {
+func revocation(node, issuer, token string) (what pki.Revocation, err error) {
 	switch {
 	case node != "":
 		id, err := mesh.ParseNodeID(node)
 		if err != nil {
 			return what, cli.UsageError("--node: %w", err)
 		}
-		return admission.Revocation{Node: id}, nil
+		return pki.Revocation{Node: id}, nil
 	case token != "":
-		if t, err := admission.ParseToken(token); err == nil { // the whole token is accepted too
+		if t, err := pki.ParseToken(token); err == nil { // the whole token is accepted too
 			token = t.ID
 		}
-		return admission.Revocation{Token: token}, nil
+		return pki.Revocation{Token: token}, nil
 	case issuer != "":
 		if f, err := meshnet.ParseFingerprint(issuer); err == nil {
-			return admission.Revocation{Issuer: f}, nil
+			return pki.Revocation{Issuer: f}, nil
 		}
 		text, err := os.ReadFile(issuer)
 		if err != nil {
@@ -229,7 +229,7 @@ func revocation(node, issuer, token string) (what admission.Revocation, err erro
 		if err != nil {
 			return what, cli.UsageError("--issuer: %s: %w", issuer, err)
 		}
-		return admission.Revocation{Issuer: i.Fingerprint()}, nil
+		return pki.Revocation{Issuer: i.Fingerprint()}, nil
 	}
 	return what, nil
 }

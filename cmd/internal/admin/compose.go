@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
-	"github.com/meridian-sfu/meridian/recording/compose"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/compose"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
 // composeFlags is the command line of 'meridian compose'.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
-	"github.com/meridian-sfu/meridian/recording/compose"
-	"github.com/meridian-sfu/meridian/recording/storage"
-	"github.com/meridian-sfu/meridian/recording/timeline"
+	"github.com/meridian-sfu/meridian/services/recording/compose"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/timeline"
 )
 
 // From the command line of 'meridian compose' to a job.

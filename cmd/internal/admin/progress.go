@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/recording/compose"
+	"github.com/meridian-sfu/meridian/services/recording/compose"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
-	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // This file converts the flags of 'meridian projects create' and 'set' to a JSON merge patch. The node checks the values.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // This file prints projects as text.

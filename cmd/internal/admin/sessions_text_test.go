@@ -12,7 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/report"
 	"github.com/meridian-sfu/meridian/internal/session/verdict"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 var meetingBegan = time.Date(2026, 3, 1, 14, 0, 0, 0, time.UTC)

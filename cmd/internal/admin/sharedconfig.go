@@ -16,10 +16,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/cmd/internal/nodeapi"
-	"github.com/meridian-sfu/meridian/internal/sharedconfig"
 	"github.com/meridian-sfu/meridian/internal/userinput"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/sharedconfig"
+	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 )
 
 func TestConfigApplyDoesNotUndoAnotherWritersChange(t *testing.T) {

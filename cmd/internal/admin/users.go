@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
-	"github.com/meridian-sfu/meridian/internal/account"
+	"github.com/meridian-sfu/meridian/tenant/account"
 )
 
 // usersOptions are the flags that all commands about users have.

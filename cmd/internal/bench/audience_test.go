@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/bench/audience"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testnode"
 )
 
 // Both modes against a node of this process.

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/meridian-sfu/meridian/bench/call"
+	"github.com/meridian-sfu/meridian/bench/lab/cellular"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/cellular"
 )
 
 // callFlags holds the flags as entered.

@@ -5,8 +5,8 @@ import (
 	"io"
 	"os"
 
-	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/tenant/account"
 )
 
 // PrintInvitation writes an invitation's link, and on a terminal its QR code.

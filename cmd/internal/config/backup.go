@@ -2,7 +2,7 @@ package config
 
 import (
 	"github.com/meridian-sfu/meridian/node/backup"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
 type backupSection struct {

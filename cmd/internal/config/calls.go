@@ -1,11 +1,11 @@
 package config
 
 import (
-	"github.com/meridian-sfu/meridian/calls"
-	"github.com/meridian-sfu/meridian/calls/auth"
-	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/services/calls"
+	"github.com/meridian-sfu/meridian/services/calls/auth"
+	"github.com/meridian-sfu/meridian/services/calls/push"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 type callsSection struct {

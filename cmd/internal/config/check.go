@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/internal/disk"
@@ -101,7 +101,7 @@ func CheckData(cfg node.Config) (running bool, err error) {
 		return false, err
 	}
 	enrollment := cfg.Admission()
-	if err := enrollment.Usable(); errors.Is(err, admission.ErrOtherNode) {
+	if err := enrollment.Usable(); errors.Is(err, pki.ErrOtherNode) {
 		return true, fmt.Errorf("%s is in use, and %w: correct node.id or data_dir", cfg.DataDir, err)
 	}
 	return true, nil
@@ -180,7 +180,7 @@ func (r *Findings) checkIdentity(cfg *node.Config) {
 	case !renews:
 		r.bad("mesh: %w", err)
 	default:
-		if errors.Is(err, admission.ErrOtherNode) {
+		if errors.Is(err, pki.ErrOtherNode) {
 			r.warn("mesh.cert: %s: unless you are renaming the node, correct node.id or data_dir", err)
 		}
 		for key, name := range map[string]string{"mesh.ca": m.CAFile, "mesh.cert": m.CertFile, "mesh.key": m.KeyFile} { // the node writes these files
@@ -216,7 +216,7 @@ func (r *Findings) checkJoinMeans(cfg *node.Config) {
 		r.bad("mesh.join_token_file: %w", err)
 		return
 	}
-	token, err := admission.ParseToken(string(text))
+	token, err := pki.ParseToken(string(text))
 	switch {
 	case err != nil:
 		r.bad("mesh.join_token_file: %s: %w", cfg.Mesh.JoinTokenFile, err)

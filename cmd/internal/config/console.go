@@ -1,8 +1,8 @@
 package config
 
 import (
-	"github.com/meridian-sfu/meridian/calls/auth"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/services/calls/auth"
 )
 
 type consoleSection struct {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/certificate"
-	"github.com/meridian-sfu/meridian/node/turn"
+	"github.com/meridian-sfu/meridian/sfu/turn"
 )
 
 // tlsSection is the section http.tls.

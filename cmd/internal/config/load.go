@@ -8,8 +8,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config/livekitconfig"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // Load reads and validates a configuration file. Every error names the file and says what to do.

@@ -1,6 +1,6 @@
 package config
 
-import "github.com/meridian-sfu/meridian/recording/storage"
+import "github.com/meridian-sfu/meridian/services/recording/storage"
 
 type s3Section struct {
 	// The URL of an S3-compatible service. It may have a path. Default: Amazon S3.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meridian-sfu/meridian/internal/sharedconfig"
+	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 	"github.com/meridian-sfu/meridian/internal/userinput"
 	"github.com/meridian-sfu/meridian/node"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/sharedconfig"
+	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 )
 
 func TestOwnKeysWinOverSharedOnes(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/admission"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/cluster/pki"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 const installation = `port: 7880
@@ -106,7 +106,7 @@ func TestNodeCreatesItsCAOnce(t *testing.T) {
 	var issuers [2][]byte
 	for i := range issuers {
 		require.NoError(t, f.CreateCA(quiet))
-		require.NoError(t, admission.Obtain(t.Context(), cfg.Admission(), quiet))
+		require.NoError(t, pki.Obtain(t.Context(), cfg.Admission(), quiet))
 		issuers[i], err = os.ReadFile(cfg.Mesh.IssuerFile)
 		require.NoError(t, err)
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/config/livekitconfig"
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // shortSecretRisk explains a secret that only a translated configuration may have.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
-	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/tenant/account"
 )
 
 // demoUsers are the made-up accounts of 'meridian dev'.

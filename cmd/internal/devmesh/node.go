@@ -12,8 +12,8 @@ import (
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/userinput"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // The API key of 'meridian dev'. It may be public, because dev listens on loopback only.

@@ -23,7 +23,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
 // doctorTime limits the duration of all checks together.

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/spf13/cobra"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/internal/audit"
@@ -107,15 +107,15 @@ func reloadAt(ctx context.Context, signals <-chan os.Signal, n *node.Node) {
 	}
 }
 
-// obtainCertificate is admission.Obtain, but neither spends a token nor replaces another node's certificate in a folder that this node cannot use.
+// obtainCertificate is pki.Obtain, but neither spends a token nor replaces another node's certificate in a folder that this node cannot use.
 func obtainCertificate(ctx context.Context, cfg node.Config, log *slog.Logger) error {
 	enrollment := cfg.Admission()
-	if errors.Is(enrollment.Usable(), admission.ErrOtherNode) {
+	if errors.Is(enrollment.Usable(), pki.ErrOtherNode) {
 		if _, err := config.CheckData(cfg); err != nil {
 			return fmt.Errorf("data_dir: %w", err)
 		}
 	}
-	err := admission.Obtain(ctx, enrollment, log)
+	err := pki.Obtain(ctx, enrollment, log)
 	if err != nil && cfg.Shared != nil {
 		err = fmt.Errorf("%w\nor move this node's configuration and data away, and join anew with a line from 'meridian invite'", err)
 	}

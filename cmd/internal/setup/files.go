@@ -11,9 +11,9 @@ import (
 	"slices"
 	"text/template"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
+	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
-	"github.com/meridian-sfu/meridian/internal/sharedconfig"
 )
 
 //go:embed meridian.yaml.tmpl
@@ -66,7 +66,7 @@ func (d *draft) undo(cause error) error {
 }
 
 // writeNode adds the files of the node. The configuration comes last, so that no service starts without the others.
-func (m *machine) writeNode(d *draft, c *admission.Credentials) error {
+func (m *machine) writeNode(d *draft, c *pki.Credentials) error {
 	var text bytes.Buffer
 	if err := template.Must(template.New("").Parse(configTemplate)).Execute(&text, m); err != nil {
 		return err

@@ -8,14 +8,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
+	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
-	"github.com/meridian-sfu/meridian/internal/account"
-	"github.com/meridian-sfu/meridian/internal/project"
-	"github.com/meridian-sfu/meridian/internal/sharedconfig"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/certificate"
+	"github.com/meridian-sfu/meridian/tenant/account"
+	"github.com/meridian-sfu/meridian/tenant/project"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 func newInitCommand() *cobra.Command {
@@ -106,7 +106,7 @@ func (m *machine) found(cmd *cobra.Command, acme certificate.ACME, first string)
 	if err != nil {
 		return err
 	}
-	cfg, err := m.install(cmd.Context(), new(draft), &admission.Credentials{Issuer: issuer, SharedKey: key, SharedConfig: doc.Sealed})
+	cfg, err := m.install(cmd.Context(), new(draft), &pki.Credentials{Issuer: issuer, SharedKey: key, SharedConfig: doc.Sealed})
 	if err != nil {
 		return err
 	}

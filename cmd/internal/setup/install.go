@@ -7,7 +7,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/node"
@@ -15,7 +15,7 @@ import (
 )
 
 // install adds the node to a draft, and checks that it can start and be reached. After an error the draft is gone.
-func (m *machine) install(ctx context.Context, d *draft, credentials *admission.Credentials) (_ *node.Config, err error) {
+func (m *machine) install(ctx context.Context, d *draft, credentials *pki.Credentials) (_ *node.Config, err error) {
 	defer func() {
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			err = d.undo(err)

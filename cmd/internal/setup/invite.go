@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
@@ -60,8 +60,8 @@ and votes only while there are too few other nodes. Every node can read and chan
 		Example: "  sudo meridian invite\n  sudo meridian invite --edge --uses 50 --ttl 7d",
 		Args:    cli.Takes("config"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if line.uses < 1 || line.uses > admission.MaxTokenUses || line.ttl <= 0 {
-				return cli.UsageError("--uses must be 1 to %d, and --ttl must be positive", admission.MaxTokenUses)
+			if line.uses < 1 || line.uses > pki.MaxTokenUses || line.ttl <= 0 {
+				return cli.UsageError("--uses must be 1 to %d, and --ttl must be positive", pki.MaxTokenUses)
 			}
 			c, err := config.Source{File: file}.Read()
 			if err != nil && !errors.Is(err, config.ErrNoSharedCopy) {
@@ -90,7 +90,7 @@ and votes only while there are too few other nodes. Every node can read and chan
 
 // print writes only the line to standard output. Its echo is a builtin of the shell, so the token is in no process list.
 func (l *joinLine) print(cmd *cobra.Command, cfg *node.Config, ca *meshnet.CA) error {
-	i := admission.Invitation{Domain: strings.TrimPrefix(cfg.DNS.Zone, zoneLabel), Edge: l.edge}
+	i := pki.Invitation{Domain: strings.TrimPrefix(cfg.DNS.Zone, zoneLabel), Edge: l.edge}
 	seeds := slices.Clone(l.seeds)
 	if own := cfg.Mesh.Advertise; own.IsValid() {
 		seeds = append(seeds, own.String())
@@ -114,7 +114,7 @@ func (l *joinLine) print(cmd *cobra.Command, cfg *node.Config, ca *meshnet.CA) e
 }
 
 // mint signs with the node's issuer if ca is nil.
-func (l *joinLine) mint(i *admission.Invitation, cfg *node.Config, ca *meshnet.CA) (string, error) {
+func (l *joinLine) mint(i *pki.Invitation, cfg *node.Config, ca *meshnet.CA) (string, error) {
 	if ca != nil {
 		return i.Mint(ca, l.uses, l.ttl)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -76,10 +76,10 @@ func (m *machine) join(cmd *cobra.Command) error {
 	return nil
 }
 
-func readInvitation(cmd *cobra.Command) (*admission.Invited, error) {
+func readInvitation(cmd *cobra.Command) (*pki.Invited, error) {
 	text, err := cli.ReadPasted(cmd, "Paste the line from 'meridian init' or 'meridian invite':")
 	if err != nil {
 		return nil, err
 	}
-	return admission.ParseInvitation(text)
+	return pki.ParseInvitation(text)
 }

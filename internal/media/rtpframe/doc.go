@@ -27,7 +27,7 @@
 // # Libraries
 //
 // Pion's depacketizers for AV1, H.264 and H.265 allocate for each packet; those for VP8 and VP9 do what package rtpstream does. Most tests
-// are in recording/track: they send through Pion's packetizers, and decode the files with ffmpeg.
+// are in services/recording/track: they send through Pion's packetizers, and decode the files with ffmpeg.
 //
 // # References
 //

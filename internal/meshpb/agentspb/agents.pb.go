@@ -184,7 +184,7 @@ type Outcome struct {
 	Problem       string                 `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"`                          // why the call failed; empty if it did not
 	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`                            // after an Offer: the worker that took the job
 	Identity      string                 `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`                        // after an Offer: the agent's identity in the room
-	List          []byte                 `protobuf:"bytes,4,opt,name=list,proto3" json:"list,omitempty"`                                // after a Change: the dispatches it is about, as JSON of package node/internal/dispatch
+	List          []byte                 `protobuf:"bytes,4,opt,name=list,proto3" json:"list,omitempty"`                                // after a Change: the dispatches it is about, as JSON of package internal/dispatch
 	Terminated    bool                   `protobuf:"varint,5,opt,name=terminated,proto3" json:"terminated,omitempty"`                   // after an Offer, with a problem: a worker has refused the job and wants no other to get it
 	PassedOver    bool                   `protobuf:"varint,6,opt,name=passed_over,json=passedOver,proto3" json:"passed_over,omitempty"` // after an Offer, with a problem: only_reliable has left out a worker that could take the job
 	unknownFields protoimpl.UnknownFields

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: meridian/cluster/v1/cluster.proto
 
-// The messages of package internal/cluster itself. Two successive releases must work in one mesh, so fields are only added, and readers
+// The messages of package cluster itself. Two successive releases must work in one mesh, so fields are only added, and readers
 // ignore unknown ones.
 
 package clusterpb

@@ -1,4 +1,4 @@
-// A client's encrypted connection goes on at another node, over the cluster's service "handover". See node/sfm/handover.
+// A client's encrypted connection goes on at another node, over the cluster's service "handover". See sfu/handover.
 //
 //   new node ── Request ──▶ former node ── Connection ──▶ new node ── Step, Step, … ──▶ former node ── Release ──▶ new node
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/trace"
+	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 // Config says where timelines go.

@@ -18,9 +18,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
-	"github.com/meridian-sfu/meridian/internal/testkit/testlog"
 	"github.com/meridian-sfu/meridian/internal/wait"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testlog"
 )
 
 const first, second, foreign = "203.0.113.1", "203.0.113.2", "198.51.100.99"

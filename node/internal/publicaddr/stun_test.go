@@ -9,7 +9,7 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 type transaction = [stun.TransactionIDSize]byte

@@ -16,10 +16,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/terraform/check/internal/fakeaws"
 	"github.com/meridian-sfu/meridian/terraform/check/internal/machines"
 	"github.com/meridian-sfu/meridian/terraform/check/internal/tf"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 const (

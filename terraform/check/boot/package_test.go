@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/terraform/check/internal/fakeaws"
 	"github.com/meridian-sfu/meridian/terraform/check/internal/machines"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 func TestPackageFromInstallationToRemoval(t *testing.T) {

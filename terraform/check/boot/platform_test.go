@@ -25,8 +25,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
 	"github.com/meridian-sfu/meridian/terraform/check/internal/machines"
+	"github.com/meridian-sfu/meridian/test/support/testdb"
 )
 
 // platform is what the operator has besides the mesh: PostgreSQL, a receiver of webhooks, and credentials for push and sign-in.

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
-	"github.com/meridian-sfu/meridian/internal/testkit/testpage"
 	"github.com/meridian-sfu/meridian/terraform/check/internal/machines"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testpage"
 )
 
 const (

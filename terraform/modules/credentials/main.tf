@@ -45,7 +45,7 @@ resource "tls_locally_signed_cert" "issuer" {
   allowed_uses          = ["cert_signing", "server_auth", "client_auth"]
 }
 
-# Terraform can sign only certificates, so a token is one (admission/token_certificate.go). Plans show certificates, so the secret is its key.
+# Terraform can sign only certificates, so a token is one (cluster/pki/token_certificate.go). Plans show certificates, so the secret is its key.
 resource "tls_private_key" "token" {
   for_each = toset(var.regions)
 

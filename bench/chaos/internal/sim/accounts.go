@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testpasskey"
+	"github.com/meridian-sfu/meridian/bench/lab/testpasskey"
 )
 
 // signIn is a user who takes an invitation on a phone and signs in on a laptop, each step at any node. The laptop may then remove the phone.

@@ -10,8 +10,8 @@ import (
 	"github.com/coder/websocket"
 	"github.com/coder/websocket/wsjson"
 
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // callInfo is a call as the API shows it.

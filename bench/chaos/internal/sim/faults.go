@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // createProject returns the path of a new project and its first key.

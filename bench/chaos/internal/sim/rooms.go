@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // roomList is the answer of ListRooms.

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // The settings that a World gives every node.

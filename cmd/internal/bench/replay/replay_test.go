@@ -14,7 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 func small() Config {

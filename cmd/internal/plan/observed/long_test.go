@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/bench/plan"
-	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 // For four weeks eu-west gets one more call of two each day, and us-east stays as it is. The nodes run only for each day's peak, so all

@@ -5,7 +5,7 @@ package siting
 import (
 	"testing"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // docs/planning/plan.md has the figures that this test logs.

@@ -27,7 +27,7 @@ import (
 	"github.com/miekg/dns"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/testacme"
+	"github.com/meridian-sfu/meridian/test/support/testacme"
 )
 
 const (

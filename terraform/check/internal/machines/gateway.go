@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/netns"
+	"github.com/meridian-sfu/meridian/bench/lab/netns"
 )
 
 // Each machine is alone in its subnet. As in a VPC, the first address is the router and the second the resolver.

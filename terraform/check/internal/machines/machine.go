@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/netns"
-	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/bench/lab/netns"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // Machine is an instance that was booted.

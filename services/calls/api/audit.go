@@ -1,0 +1,112 @@
+package api
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/services/calls"
+	"github.com/meridian-sfu/meridian/tenant/account"
+)
+
+// This file writes what is done to users and their accounts to the audit log.
+
+// operatorActions has the action of each route by which operators change users.
+var operatorActions = map[string]string{
+	"POST /v1/invitations": audit.AccountInvite, "DELETE /v1/accounts/{id}": audit.AccountDelete, "DELETE /v1/users/{id}": audit.UserErase,
+}
+
+// actor names the sender of a request.
+func (r *request) actor() string {
+	switch {
+	case r.admin != "":
+		return r.admin
+	case r.who.Backend:
+		return "key:" + r.id.Key
+	}
+	return "user"
+}
+
+func (a *API) addressOf(r *request) string {
+	if a.Address != nil {
+		if addr := a.Address(r.Request); addr.IsValid() {
+			return addr.String()
+		}
+	}
+	return ""
+}
+
+// audit records what was done to a user's data. It has neither the user's ID nor address, so that the line can stay when the user is erased.
+func (a *API) audit(r *request, action, receipt string, err error) {
+	e := audit.Entry{Project: r.project, Actor: r.actor(), Action: action, Object: "user", Outcome: audit.OK, Request: receipt}
+	if e.Actor != "user" {
+		e.Address = a.addressOf(r)
+	}
+	if refusal := new(calls.Refusal); errors.As(err, &refusal) {
+		e.Outcome = refusal.Code
+	}
+	a.write(r, e)
+}
+
+// write writes the line of a request that has an action of its own.
+func (a *API) write(r *request, e audit.Entry) {
+	r.audited = true
+	a.Audit(e)
+}
+
+// auditProxy records what a backend has done for a user, or what it or an operator has read, unless the request has
+// its line already. An erasure takes the user out of the line.
+func (a *API) auditProxy(r *request, rt route, err error) {
+	if r.audited || !r.who.Backend && r.admin == "" || rt.access == operators { // Statistics name nobody.
+		return
+	}
+	e := audit.Entry{
+		Project: r.project, Actor: r.actor(), Address: a.addressOf(r), Action: audit.UserAct, Object: "users",
+		Change: rt.pattern, Outcome: audit.OK,
+	}
+	if strings.Contains(rt.pattern, " /v1/calls/{id}") {
+		e.Identity, e.Object = r.who.User, audit.Call(r.PathValue("id"))
+	} else if r.who.User != "" {
+		e.Object = audit.User(r.who.User)
+	}
+	if err != nil {
+		refusal := httpError(err)
+		if e.Outcome = refusal.Code; refusal.Status == http.StatusNotFound { // The name may be an erased user's.
+			e.Identity, e.Object = "", "users"
+		}
+	}
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		if e.Action = audit.UserRead; !a.reads.IsNew(&e) {
+			return
+		}
+	}
+	a.Audit(e)
+}
+
+// auditAccount records what was done to a user's account. An erasure takes the user and their address out of the line.
+func (a *API) auditAccount(r *request, action, id string, err error) {
+	e := audit.Entry{Project: r.project, Actor: r.actor(), Identity: r.who.User, Address: a.addressOf(r), Action: action, Object: audit.User(id), Outcome: audit.OK}
+	if err != nil {
+		e.Outcome = httpError(err).Code
+	}
+	a.write(r, e)
+}
+
+func (a *API) auditSignIn(r *request, action string, tokens *account.Tokens, err error) {
+	if err != nil {
+		a.Audit(audit.Entry{Project: r.project, Address: a.addressOf(r), Action: action, Object: "user", Outcome: httpError(err).Code})
+		return
+	}
+	r.who.User = tokens.User
+	a.auditAccount(r, action, tokens.User, nil)
+}
+
+// auditRefusal records a change that an operator was not let in for.
+func (a *API) auditRefusal(r *request, rt route, err error) {
+	if action := operatorActions[rt.pattern]; action != "" {
+		id, _ := mesh.ParseProject(r.URL.Query().Get("project")) // What is no ID counts as the default project.
+		a.Audit(audit.Entry{Project: id, Actor: r.admin, Address: a.addressOf(r), Action: action, Object: "user", Outcome: httpError(err).Code})
+	}
+}

@@ -1,0 +1,204 @@
+// Package denylist is a digest of what users have forbidden, small enough for Raft to give it to every node. It is pure.
+//
+// An entry has the version of the user's latest restriction, which outdates cached settings, and a mark for each blocked caller and signed-out device,
+// which decides while the database is away. It has hashes in place of names.
+//
+// # Units and limits
+//
+// The list has 256 shards of at most 32 KiB. A user takes 16 bytes, and 4 for each mark. A full shard gives up detail, and then answers
+// Unknown; it never allows what was forbidden. A mark matches another name with a probability of 2^-32.
+package denylist
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/services/calls/user"
+)
+
+// Shards is the number of shards.
+const Shards = 256
+
+const (
+	maxShardBytes = 32 << 10
+	fewMarks      = 8 // A full shard drops longer lists of marks before it drops entries.
+
+	// An entry without marks is only for nodes that have missed its change, and expires.
+	keepVersion = 24 * time.Hour
+	keepErasure = 30 * 24 * time.Hour
+)
+
+// Key stands for a user of a project.
+type Key uint64
+
+// KeyOf returns the key of a user.
+func KeyOf(p mesh.Project, id string) Key {
+	sum := sha256.Sum256([]byte(string(p) + "\x00" + id))
+	return Key(binary.BigEndian.Uint64(sum[:]))
+}
+
+// Shard returns the number of the key's shard.
+func (k Key) Shard() int { return int(k % Shards) }
+
+// Mark stands for something that one user has forbidden.
+type Mark uint32
+
+// Caller returns the mark for the calls of another user.
+func (k Key) Caller(id string) Mark { return k.mark('c', id) }
+
+// Device returns the mark for a device that was signed out.
+func (k Key) Device(id string) Mark { return k.mark('d', id) }
+
+// Token returns the mark for the token of a device that was signed out.
+func (k Key) Token(id user.TokenID) Mark { return k.mark('t', string(id)) }
+
+// Disturbance returns the mark for the status "do not disturb".
+func (k Key) Disturbance() Mark { return k.mark('s', "") }
+
+func (k Key) mark(kind byte, name string) Mark {
+	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64([]byte{kind}, uint64(k)), name...))
+	return Mark(binary.BigEndian.Uint32(sum[:]))
+}
+
+// Entry is what the list has of one user.
+type Entry struct {
+	Version int64  // settings with a lower user.User.Version are outdated; about the time of the change, in Unix milliseconds
+	Erased  int64  // time of the latest erasure in Unix milliseconds, or 0
+	Marks   []Mark // sorted
+	Opaque  bool   // the marks did not fit
+}
+
+// Entry returns the entry for the settings of the key's user.
+func (k Key) Entry(u *user.User) Entry {
+	e := Entry{Version: u.Version}
+	for _, id := range u.Blocked {
+		e.Marks = append(e.Marks, k.Caller(id))
+	}
+	for _, d := range u.Lost {
+		e.Marks = append(e.Marks, k.Device(d.ID))
+	}
+	for _, t := range u.EndedTokens {
+		e.Marks = append(e.Marks, k.Token(t))
+	}
+	if u.Status == user.DoNotDisturb {
+		e.Marks = append(e.Marks, k.Disturbance())
+	}
+	slices.Sort(e.Marks)
+	return e
+}
+
+// Forbids reports whether the user forbids anything.
+func (e Entry) Forbids() bool { return e.Opaque || len(e.Marks) > 0 }
+
+// SignsOut reports whether the entry of a key has the mark of a device, or that of all devices.
+func (e Entry) SignsOut(k Key, device string) bool {
+	return slices.Contains(e.Marks, k.Device(device)) || slices.Contains(e.Marks, k.Device(user.AnyDevice))
+}
+
+// Answer is what the list says of a mark.
+type Answer int
+
+// The answers.
+const (
+	Unknown Answer = iota
+	Allowed
+	Denied
+)
+
+// Shard is the part of the list that is one record in Raft.
+type Shard struct {
+	Entries map[Key]Entry
+	Partial bool // it lacks users who forbid something
+}
+
+// Check returns whether a user forbids something.
+func (s *Shard) Check(k Key, m Mark) Answer {
+	e, listed := s.Entries[k]
+	switch _, marked := slices.BinarySearch(e.Marks, m); {
+	case marked:
+		return Denied
+	case e.Opaque || !listed && s.Partial:
+		return Unknown
+	}
+	return Allowed
+}
+
+// Put replaces an entry, unless that has a later version. The time of an erasure stays.
+func (s *Shard) Put(k Key, e Entry) {
+	old := s.Entries[k]
+	erased := max(old.Erased, e.Erased)
+	if e.Version < old.Version {
+		e = old
+	}
+	e.Erased = erased
+	s.Entries[k] = e
+}
+
+// Rebuild makes the shard agree with a scan of the database, which found some entries. Those that have changed since before the scan stay.
+func (s *Shard) Rebuild(before *Shard, found map[Key]Entry) {
+	unchanged := len(s.Entries) == len(before.Entries)
+	for k, e := range s.Entries {
+		if was := before.Entries[k]; was.Version != e.Version || !slices.Equal(was.Marks, e.Marks) {
+			unchanged = false
+		} else if !slices.Equal(e.Marks, found[k].Marks) || e.Opaque {
+			s.Put(k, Entry{Version: max(e.Version, found[k].Version), Marks: found[k].Marks})
+		}
+	}
+	// An entry that was dropped during the scan may have been later than what the scan has found.
+	if s.Partial = s.Partial && !unchanged; s.Partial {
+		return
+	}
+	for k, e := range found {
+		if _, listed := s.Entries[k]; !listed {
+			s.Put(k, e)
+		}
+	}
+}
+
+// Trim drops what has expired, and then what does not fit: entries without marks, long lists of marks, and last the oldest entries.
+func (s *Shard) Trim(now time.Time) {
+	size := headerBytes
+	for k, e := range s.Entries {
+		if now.Sub(time.UnixMilli(e.Erased)) > keepErasure {
+			e.Erased = 0
+		}
+		if !e.Forbids() && e.Erased == 0 && now.Sub(time.UnixMilli(e.Version)) > keepVersion {
+			delete(s.Entries, k)
+			continue
+		}
+		s.Entries[k], size = e, size+e.size()
+	}
+	if size <= maxShardBytes {
+		return
+	}
+	oldest := slices.SortedFunc(maps.Keys(s.Entries), func(a, b Key) int {
+		return cmp.Or(cmp.Compare(s.Entries[a].Version, s.Entries[b].Version), cmp.Compare(a, b))
+	})
+	for _, shrink := range []func(*Entry) (keep bool){
+		func(e *Entry) bool { return e.Forbids() || now.Sub(time.UnixMilli(e.Version)) < time.Minute },
+		func(e *Entry) bool {
+			if len(e.Marks) > fewMarks {
+				e.Marks, e.Opaque = nil, true
+			}
+			return true
+		},
+		func(e *Entry) bool {
+			s.Partial = s.Partial || e.Forbids()
+			return false
+		},
+	} {
+		for _, k := range oldest {
+			if e, listed := s.Entries[k]; listed && size > maxShardBytes {
+				delete(s.Entries, k)
+				if size -= e.size(); shrink(&e) {
+					s.Entries[k], size = e, size+e.size()
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,51 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/services/calls/user"
+)
+
+const usersPerPage = 1000
+
+// EachRestricted calls f with the ID, settings and version of each user who has blocked somebody, signed a device out or is not to be disturbed,
+// in all projects. It reads in pages, so that writers do not wait for it.
+func (s *Store) EachRestricted(ctx context.Context, f func(mesh.Project, *user.User)) error {
+	type row struct {
+		id, settings string
+		version      int64
+	}
+	for after := ""; ; {
+		var page []row
+		if err := s.engine.Do(ctx, sqldb.KindScan, "", func(s *sqldb.Session) error {
+			var r row
+			page = nil // An earlier attempt may have left some.
+			s.Each(`SELECT id, version, CASE WHEN settings LIKE '%"blocked":["%' OR settings LIKE '%"lost_devices"%' OR settings LIKE '%"status":"dnd"%'
+				THEN settings ELSE '' END FROM users WHERE id > ? ORDER BY id LIMIT ?`,
+				[]any{after, usersPerPage}, []any{&r.id, &r.version, &r.settings}, func() error {
+					page = append(page, r)
+					return nil
+				})
+			return nil
+		}); err != nil {
+			return err
+		}
+		for _, r := range page {
+			if after = r.id; r.settings == "" {
+				continue
+			}
+			project, id := mesh.Unqualify(r.id)
+			u := &user.User{ID: id, Version: r.version}
+			if err := json.Unmarshal([]byte(r.settings), &u.Settings); err != nil {
+				return err
+			}
+			f(project, u)
+		}
+		if len(page) < usersPerPage {
+			return nil
+		}
+	}
+}
