@@ -23,5 +23,5 @@
 //
 // # References
 //
-// STUN binding: RFC 8489 §5, §7. Wire: docs/reference/wire.md.
+// STUN binding: RFC 8489 §5, §7. Wire: proto/README.md.
 package reachability

@@ -23,5 +23,5 @@
 //
 // # References
 //
-// docs/reference/wire.md.
+// proto/README.md.
 package survey

@@ -27,5 +27,5 @@
 //
 // # References
 //
-// docs/reference/wire.md; the file's format is in file.go.
+// proto/README.md; the file's format is in file.go.
 package revocation

@@ -32,7 +32,7 @@ import (
 	"github.com/meridian-sfu/meridian/test/support/reference"
 )
 
-const wireDoc = "docs/reference/wire.md"
+const wireDoc = "proto/README.md"
 
 // wireFiles are the schemas of all messages that nodes exchange on streams.
 var wireFiles = []protoreflect.FileDescriptor{

@@ -20,8 +20,8 @@
 // # Units and limits
 //
 // Parsers return an error of this package for anything malformed, and their results alias the datagram. A packet that
-// does not fit a datagram is sent in two halves; 64 halves wait for the other. docs/reference/wire.md lists all frames, and which
-// feature bit allows which.
+// does not fit a datagram is sent in two halves; 64 halves wait for the other. proto/README.md lists all frames, and
+// which feature bit allows which.
 //
 // # References
 //
