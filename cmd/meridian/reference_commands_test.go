@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -64,12 +65,16 @@ func TestReferenceCommands(t *testing.T) {
 		index[group] = append(index[group], []string{link, helpLine(c.Short)})
 		sections[group] += commandSection(t, c)
 	}
-	page := referencePage(t, "commands")
-	for group, rows := range index {
-		page.Fill("index of "+group, reference.Table([]string{"Command", "What it does"}, rows))
+	for group, file := range map[string]string{
+		"commands":   "docs/reference/commands.md",
+		"benchmarks": "bench/COMMANDS.md",
+	} {
+		page, err := reference.Open(filepath.Join(repository, file))
+		require.NoError(t, err)
+		page.Fill("index of "+group, reference.Table([]string{"Command", "What it does"}, index[group]))
 		page.Fill(group, sections[group])
+		assert.NoError(t, page.Check())
 	}
-	require.NoError(t, page.Check())
 }
 
 func commandSection(t *testing.T, c *cobra.Command) string {

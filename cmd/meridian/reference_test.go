@@ -11,7 +11,7 @@ import (
 
 // The files reference_*_test.go enumerate what the program offers to people. Each enumeration serves up to two tests.
 //
-// TestReference… compares it with a page in docs/reference. To rewrite the pages:
+// TestReference… compares it with a page in docs/reference, or with bench/COMMANDS.md. To rewrite the pages:
 //
 //	MERIDIAN_WRITE_DOCS=1 go test -count=1 ./cmd/meridian -run TestReference
 //
