@@ -86,7 +86,7 @@ release: check-env web $(TOOLS)/$(NFPM) ## build archives for Linux and macOS, .
 dashboards: ## generate the dashboards of deploy/grafana
 	$(GO) run ./deploy/grafana deploy/grafana
 
-reference: check-env ## generate the tables of docs/reference
+reference: check-env ## generate the tables of docs/reference and bench/COMMANDS.md
 	MERIDIAN_WRITE_DOCS=1 $(GO) test -count=1 ./cmd/meridian -run TestReference
 
 # Browser tests with network namespaces need root; other users skip them.
@@ -187,11 +187,10 @@ bench-edges: build ## replay the choice of edges, and replace its tables and pic
 	bin/meridian bench edges --figure docs/images/edges.svg >bench/results/edges.md
 	scripts/put-table bench-edges bench/results/edges.md docs/operations/edges.md
 
-bench-bill: build web/node_modules/.package-lock.json $(TOOLS)/$(PEER) ## compare the bytes of calls with those of the last release and another server; about 15 minutes
+bench-bill: build web/node_modules/.package-lock.json $(TOOLS)/$(PEER) ## compare the bytes of calls with another server's; under 15 minutes
 	@scripts/need chromium ffmpeg footage netns
 	mkdir -p bench/results
-	scripts/build-commit $$(cat testdata/release/commit) $(TOOLS)/meridian-release
-	bin/meridian bench bill --release $(TOOLS)/meridian-release --peer $(TOOLS)/$(PEER) --out bench/results/bill.json >bench/results/bill.md
+	bin/meridian bench bill --peer $(TOOLS)/$(PEER) --out bench/results/bill.json >bench/results/bill.md
 	scripts/put-table bench-bill bench/results/bill.md docs/planning/performance.md
 
 bench-ingress: build web/node_modules/.package-lock.json ## compare an encoder's delay and CPU with those of MediaMTX; about 13 minutes, needs micromamba

@@ -99,49 +99,45 @@ func inParallel(work func(i int, room string)) {
 	wg.Wait()
 }
 
-// TestRaftFilesAndRestartMemory runs a tenth of each load. With MERIDIAN_RAFT_FIGURES set it runs all of it, also on
-// the last release, for docs/planning/performance.md.
+// TestRaftFilesAndRestartMemory runs a tenth of each load. With MERIDIAN_RAFT_FIGURES set it runs all of it, for
+// docs/planning/performance.md.
 func TestRaftFilesAndRestartMemory(t *testing.T) {
-	programs, part := [][2]string{{"today", testneed.Meridian(t)}}, 10
+	program, part := testneed.Meridian(t), 10
 	if os.Getenv("MERIDIAN_RAFT_FIGURES") != "" {
-		programs, part = append(programs, [2]string{"release", testneed.Release(t)}), 1
+		part = 1
 	}
 	for _, load := range []struct {
 		name         string
 		writes, size int // without a size, each write is a room that is made and deleted
 	}{{"400kB", 3500, 400_000}, {"100kB", 4000, 100_000}, {"rooms", 70_000, 0}} {
-		for _, program := range programs {
-			t.Run(load.name+"/"+program[0], func(t *testing.T) {
-				m := startProcesses(t, program[1], "", "us-east")
-				n, live, began := m.nodes[0], busyRooms*load.size, time.Now()
-				empty := n.peakMemory(t)
-				var files int64
-				stop := repeat(t, 10*time.Millisecond, func() { files = max(files, n.raftBytes()) })
-				inParallel(func(_ int, room string) {
-					for i := 0; i < load.writes/part/busyRooms && !t.Failed(); i++ {
-						if i == 0 || load.size == 0 {
-							n.insist(t, "CreateRoom", room, `,"empty_timeout":3600`)
-						}
-						if load.size == 0 {
-							n.insist(t, "DeleteRoom", room, "")
-						} else {
-							n.insist(t, "UpdateRoomMetadata", room, numberedMetadata(i, load.size))
-						}
+		t.Run(load.name, func(t *testing.T) {
+			m := startProcesses(t, program, "", "us-east")
+			n, live, began := m.nodes[0], busyRooms*load.size, time.Now()
+			empty := n.peakMemory(t)
+			var files int64
+			stop := repeat(t, 10*time.Millisecond, func() { files = max(files, n.raftBytes()) })
+			inParallel(func(_ int, room string) {
+				for i := 0; i < load.writes/part/busyRooms && !t.Failed(); i++ {
+					if i == 0 || load.size == 0 {
+						n.insist(t, "CreateRoom", room, `,"empty_timeout":3600`)
 					}
-				})
-				stop()
-				took := time.Since(began).Round(time.Second)
-				n.child.Kill()
-				n.start(t, program[1])
-				m.awaitWhole(t)
-				added := n.peakMemory(t) - empty
-				t.Logf("%v: metadata %d MB, files at most %d MB, a restart adds %d MB", took, live/1e6, files/1e6, added/1e6)
-				if program[0] == "today" {
-					assert.LessOrEqual(t, files, raftBound(live))
-					assert.LessOrEqual(t, added, raftBound(live))
+					if load.size == 0 {
+						n.insist(t, "DeleteRoom", room, "")
+					} else {
+						n.insist(t, "UpdateRoomMetadata", room, numberedMetadata(i, load.size))
+					}
 				}
 			})
-		}
+			stop()
+			took := time.Since(began).Round(time.Second)
+			n.child.Kill()
+			n.start(t, program)
+			m.awaitWhole(t)
+			added := n.peakMemory(t) - empty
+			t.Logf("%v: metadata %d MB, files at most %d MB, a restart adds %d MB", took, live/1e6, files/1e6, added/1e6)
+			assert.LessOrEqual(t, files, raftBound(live))
+			assert.LessOrEqual(t, added, raftBound(live))
+		})
 	}
 }
 
