@@ -39,6 +39,7 @@ type dataWriter interface {
 // keep a message, it fails for good. It is safe for concurrent use.
 type outChannel struct {
 	metrics  *metrics
+	backlogs *backlogs
 	reliable bool
 
 	mu       sync.Mutex // held while writing, to keep messages in order; Pion only buffers, so writes do not block
@@ -50,8 +51,8 @@ type outChannel struct {
 	err      error      // guarded by mu; ErrClosed or ErrSlowReader once the channel takes no more messages
 }
 
-func newOutChannel(m *metrics, reliable bool) *outChannel {
-	return &outChannel{metrics: m, reliable: reliable}
+func (s *SFU) newOutChannel(reliable bool) *outChannel {
+	return &outChannel{metrics: s.metrics, backlogs: &s.backlogs, reliable: reliable}
 }
 
 func (c *outChannel) send(payload []byte) error {
@@ -70,7 +71,9 @@ func (c *outChannel) send(payload []byte) error {
 		return c.write(payload)
 	case c.dc == nil && !c.willOpen:
 		return nil
-	case c.backlogLocked()+len(payload) > maxBacklog:
+	case len(c.waiting) == 0 && c.dc != nil && c.dc.BufferedAmount() < maxReliableBuffer:
+		return c.write(payload)
+	case c.backlogLocked()+len(payload) > maxBacklog || !c.backlogs.hold(payload, c.bytes):
 		c.dropWaiting(dropDataFull, ErrSlowReader)
 		return c.err
 	}
@@ -94,6 +97,7 @@ func (c *outChannel) flushLocked() error {
 			return err
 		}
 		c.bytes, c.movedAt = c.bytes-len(c.waiting[0])-waitingOverhead, time.Now()
+		c.backlogs.release(c.waiting[:1], len(c.waiting) == 1)
 		c.waiting[0], c.waiting = nil, c.waiting[1:]
 	}
 	return nil
@@ -102,6 +106,7 @@ func (c *outChannel) flushLocked() error {
 // dropWaiting counts and drops the waiting messages, and sets the error of later sends. The caller holds mu.
 func (c *outChannel) dropWaiting(reason string, err error) {
 	c.metrics.drops[reason].Add(float64(len(c.waiting)))
+	c.backlogs.release(c.waiting, true)
 	c.waiting, c.bytes, c.err = nil, 0, err
 }
 
@@ -166,6 +171,7 @@ func (c *outChannel) opened(dc dataWriter) {
 func (c *outChannel) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.backlogs.release(c.waiting, true)
 	c.err, c.dc, c.waiting, c.bytes = ErrClosed, nil, nil, 0
 }
 

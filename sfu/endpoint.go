@@ -74,10 +74,10 @@ func newEndpoint(s *SFU, cfg EndpointConfig, h Handler) *Endpoint {
 	e.sections.resumed, e.arrivals = cfg.Resumed.bindings(), cfg.Resumed.arrivals()
 	e.down = s.media.NewDownlink(e.demandChanged)
 	e.startDownlink = sync.OnceFunc(e.down.Start)
-	e.reliable = newOutChannel(s.metrics, true)
+	e.reliable = s.newOutChannel(true)
 	e.reliable.willOpen = (cfg.SinglePC || cfg.CanSubscribe) && !cfg.OneOffer
-	e.lossy = newOutChannel(s.metrics, false)
-	e.tracks = newOutChannel(s.metrics, false)
+	e.lossy = s.newOutChannel(false)
+	e.tracks = s.newOutChannel(false)
 	return e
 }
 

@@ -39,6 +39,8 @@ type SFU struct {
 	apis    apis
 	media   *media.Forwarder
 
+	backlogs backlogs
+
 	mu        sync.Mutex
 	endpoints map[*Endpoint]struct{} // guarded by mu
 	closed    bool                   // guarded by mu
