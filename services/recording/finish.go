@@ -80,7 +80,7 @@ func (r *Recording) conclude(results []compose.Result, err error, lacks shortfal
 	r.EndedAt, r.Details, r.Progress = now(), "", 0
 	r.Error, r.Warning = sentences(r.Error, lacks.lost), sentences(lacks.gaps, r.Warning)
 	if results != nil {
-		r.Results = results
+		r.setResults(results)
 	}
 	empty := r.StartedAt.IsZero() || errors.Is(err, compose.ErrEmpty)
 	made := len(results) == 0
@@ -218,7 +218,7 @@ func (j *job) runComposer(ctx context.Context, live bool) ([]compose.Result, err
 			j.leg.window.composed.Store(int64(p.Done))
 		}
 		j.update(func(r *Recording) {
-			if r.Results = withStreams(p.Outputs); p.Total > 0 {
+			if r.setResults(withStreams(p.Outputs)); p.Total > 0 {
 				r.Progress = min(1, float64(p.Done)/float64(p.Total))
 			}
 		})

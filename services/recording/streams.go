@@ -85,13 +85,13 @@ func (r *Recording) changeStreams(c *streamChange) *failure {
 		switch i := find(o.URL); {
 		case !o.Format.Stream():
 			return fail(ErrInvalid, "only streams can be added to a recording")
-		case i >= len(q.Job.Outputs) || i >= 0 && r.makes(i):
+		case i >= len(q.Job.Outputs) || i >= 0 && (r.makes(i) || outputs[i].Generation > q.Job.Outputs[i].Generation):
 			return fail(ErrExists, "recording %s has this stream to %.200s already", r.ID, redactURL(o.URL))
 		case i >= 0: // it has failed, and is tried again
 			remove(i)
 		}
 		o.AddedAt = now()
-		outputs = append(outputs, o)
+		outputs = withStream(outputs, o)
 	}
 	q.Job.Outputs = outputs
 	job := q.Job
@@ -100,7 +100,34 @@ func (r *Recording) changeStreams(c *streamChange) *failure {
 		return fail(ErrInvalid, "%v", err)
 	}
 	r.Request = q
+	r.setResults(r.Results)
 	return nil
+}
+
+// withStream adds a stream. In a full list it takes the index of the stream that was removed longest ago.
+func withStream(outputs []compose.Output, stream compose.Output) []compose.Output {
+	oldest := -1
+	for i, o := range outputs {
+		if !o.RemovedAt.IsZero() && (oldest < 0 || o.RemovedAt.Before(outputs[oldest].RemovedAt)) {
+			oldest = i
+		}
+	}
+	if len(outputs) < compose.MaxListedOutputs || oldest < 0 {
+		return append(outputs, stream)
+	}
+	stream.Generation = outputs[oldest].Generation + 1
+	outputs[oldest] = stream
+	return outputs
+}
+
+// setResults takes the composer's results, but not those of streams whose index another has taken since.
+func (r *Recording) setResults(results []compose.Result) {
+	r.Results = slices.Clone(results)
+	for i, o := range r.Request.Job.Outputs {
+		if i < len(results) && results[i].Generation < o.Generation {
+			r.Results[i] = compose.Result{}
+		}
+	}
 }
 
 // latestOutputs is the Latest of the composer's job.

@@ -76,13 +76,22 @@ func TestStreamsAreUpdatedAtAnyNode(t *testing.T) {
 	})
 }
 
-func TestFailedStreamCanBeAddedAgainAndStreamsHaveABound(t *testing.T) {
+func TestStreamsThatHaveEndedDoNotCount(t *testing.T) {
 	r := Recording{ID: "EG_1", Request: Request{Job: compose.Job{Outputs: []compose.Output{rtmp("k")}}}}
-	for range 99 {
-		r.Results = append(r.Results, compose.Result{Error: "refused"})
+	for range 3 * compose.MaxListedOutputs {
+		var failed []compose.Result
+		for _, o := range r.Request.Job.Outputs {
+			failed = append(failed, compose.Result{Error: "refused", Generation: o.Generation})
+		}
+		r.setResults(failed)
+		require.False(t, r.makesAny())
 		require.Nil(t, r.changeStreams(&streamChange{Add: []compose.Output{rtmp("k")}}))
+		require.True(t, r.makesAny())
+		r.setResults(failed)
+		require.True(t, r.makesAny(), "a late report of the earlier stream says nothing of this one")
 	}
-	require.ErrorContains(t, r.changeStreams(&streamChange{Add: []compose.Output{rtmp("other")}}), "100 in its life")
+	require.Len(t, r.Request.Job.Outputs, compose.MaxListedOutputs)
+	require.ErrorIs(t, r.changeStreams(&streamChange{Add: []compose.Output{rtmp("new"), rtmp("new")}}), ErrExists)
 }
 
 func TestRoutesSelectSoundsAndTheirChannels(t *testing.T) {

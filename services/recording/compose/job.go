@@ -32,11 +32,11 @@ const (
 	CrowdPictures         = 5
 	DefaultAudioKbps      = 128
 	DefaultSegmentSeconds = 4
-	MaxOutputs            = 16 // at once
+	MaxOutputs            = 16  // at once
+	MaxListedOutputs      = 100 // with the streams that were removed
 
 	defaultImageSeconds = 10
-	imageFramerate      = 5   // of a job that makes only JPEG: a picture is then within 100 ms of its time
-	maxListedOutputs    = 100 // with the streams that were removed
+	imageFramerate      = 5 // of a job that makes only JPEG: a picture is then within 100 ms of its time
 	maxFragmentSeconds  = 10
 	maxRenditions       = 5
 )
@@ -154,6 +154,8 @@ type Output struct {
 	StreamID  string    `json:"stream_id,omitempty"` // the caller's name for a stream
 	AddedAt   time.Time `json:"added_at,omitzero"`   // of a stream that the job did not begin with
 	RemovedAt time.Time `json:"removed_at,omitzero"` // of a stream that is no longer sent
+	// Generation counts the removed streams that had this index before.
+	Generation int `json:"generation,omitempty"`
 
 	Opus   bool   `json:"opus,omitempty"`   // MP4: Opus in place of AAC
 	Suffix Suffix `json:"suffix,omitempty"` // HLS and JPEG
@@ -194,6 +196,7 @@ type Result struct {
 
 	Redials    int       `json:"redials,omitempty"`    // a stream's attempts to connect again
 	RedialedAt time.Time `json:"redialed_at,omitzero"` // the latest of them
+	Generation int       `json:"generation,omitempty"` // of its Output
 }
 
 // Available reports whether a usable ffmpeg is on PATH. The error wraps ErrNoFFmpeg.
@@ -252,8 +255,8 @@ func (j Job) Validate() error {
 	check(j.SampleRate == 0 || slices.Contains(sampleRates, j.SampleRate), "audio_frequency: %d is none of %v", j.SampleRate, sampleRates)
 	n := len(slices.DeleteFunc(slices.Clone(j.Outputs), Output.removed))
 	check((len(j.Outputs) > 0 || j.AwaitsStreams) && n <= MaxOutputs, "outputs: there are %d, and there must be 1 to %d", n, MaxOutputs)
-	check(len(j.Outputs) <= maxListedOutputs, "outputs: a recording can have %d in its life: start another", maxListedOutputs)
-	for i, o := range j.Outputs[:min(len(j.Outputs), maxListedOutputs)] {
+	check(len(j.Outputs) <= MaxListedOutputs, "outputs: more than %d are listed", MaxListedOutputs)
+	for i, o := range j.Outputs[:min(len(j.Outputs), MaxListedOutputs)] {
 		if o.removed() {
 			continue
 		}

@@ -114,12 +114,15 @@ func (r *run) codecs(of func(Output) bool) (codecs []ffmpeg.Codec) {
 	return slices.Compact(codecs)
 }
 
-// arrange gives each of some new outputs to a pass, if it needs one.
-func (r *run) arrange(work *workDir, add []Output) (outputs []*output) {
+// arrange gives each new output to a pass, if it needs one. A stream that takes the index of a running one waits.
+func (r *run) arrange(work *workDir, all []Output, running map[int]*output) (outputs []*output) {
 	passes := slices.Clone(r.passes)
 	var files *pass
-	for _, o := range add {
-		out := &output{Output: o, run: r, index: len(r.results) + len(outputs), work: work}
+	for i, o := range all {
+		if running[i] != nil || i < len(r.results) && r.results[i].Generation == o.Generation {
+			continue
+		}
+		out := &output{Output: o, run: r, index: i, work: work}
 		if outputs = append(outputs, out); o.Format.Stream() || o.Format == Original {
 			continue
 		}
@@ -148,12 +151,15 @@ func (r *run) arrange(work *workDir, add []Output) (outputs []*output) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.passes = passes
-	for _, o := range add {
-		var result Result
+	for _, o := range outputs {
+		result := Result{Generation: o.Generation}
 		if o.Format.Stream() {
 			result.Location = broadcast.Redact(o.URL)
 		}
-		r.results, r.errs = append(r.results, result), append(r.errs, nil)
+		if o.index == len(r.results) {
+			r.results, r.errs = append(r.results, Result{}), append(r.errs, nil)
+		}
+		r.results[o.index], r.errs[o.index] = result, nil
 	}
 	return outputs
 }
@@ -162,7 +168,8 @@ func (r *run) arrange(work *workDir, add []Output) (outputs []*output) {
 // does, or else to a new one.
 func (r *run) arrangeStream(o *output, passes []*pass) []*pass {
 	var from time.Duration
-	if plan := r.plan.Load(); !plan.Ended && plan.Horizon > maxStreamLag || o.index >= len(r.job.Outputs) {
+	added := o.index >= len(r.job.Outputs) || o.Generation > r.job.Outputs[o.index].Generation
+	if plan := r.plan.Load(); !plan.Ended && plan.Horizon > maxStreamLag || added {
 		from = max(0, plan.Horizon-liveDelay).Truncate(stretch)
 	}
 	codecs := r.codecsOf(o.Output)
@@ -185,16 +192,16 @@ func (r *run) execute(ctx context.Context, f *follower, work *workDir, progress 
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer cancel()
-	job, ended, running := r.job, make(chan *output, maxListedOutputs), map[int]*output{}
+	job, ended, running := r.job, make(chan *output, MaxListedOutputs), map[int]*output{}
 	apply := func() {
-		for _, o := range r.arrange(work, job.Outputs[len(r.results):]) {
+		for _, o := range r.arrange(work, job.Outputs, running) {
 			if !o.removed() {
 				running[o.index] = o
 				o.start(ctx, &all, ended)
 			}
 		}
 		for i, o := range running {
-			if job.Outputs[i].removed() {
+			if job.Outputs[i].removed() || job.Outputs[i].Generation > o.Generation {
 				o.stop(errRemoved)
 			}
 		}
@@ -223,6 +230,7 @@ func (r *run) execute(ctx context.Context, f *follower, work *workDir, progress 
 			due = false
 			delete(running, o.index)
 			r.release(o.pass)
+			apply()
 		}
 	}
 }

@@ -68,8 +68,8 @@ func (j Job) TakesStreams() bool {
 	return !j.Verbatim && (j.AwaitsStreams || slices.ContainsFunc(j.Outputs, func(o Output) bool { return o.Format.Stream() }))
 }
 
-// followLatest takes the streams that Latest has added or removed into Outputs, and reports whether there were any. Outputs only
-// grow and streams are only removed, so an answer that is out of date changes nothing.
+// followLatest takes the streams that Latest has added or removed into Outputs, and reports whether there were any. Outputs and
+// generations only grow, and streams are only removed, so an answer that is out of date changes nothing.
 func (j *Job) followLatest() (changed bool) {
 	if j.Latest == nil || !j.Live {
 		return false
@@ -78,9 +78,10 @@ func (j *Job) followLatest() (changed bool) {
 	for i, o := range j.Latest() {
 		switch {
 		case !o.Format.Stream():
-		case i == len(outputs) && i < maxListedOutputs:
+		case i == len(outputs) && i < MaxListedOutputs:
 			outputs, changed = append(outputs, o), true
-		case i < len(outputs) && o.removed() && !outputs[i].removed():
+		case i >= len(outputs) || o.Generation < outputs[i].Generation:
+		case o.Generation > outputs[i].Generation || o.removed() && !outputs[i].removed():
 			outputs[i], changed = o, true
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -133,11 +134,13 @@ func TestOnlyPublicKeepsAStreamToItsNetworks(t *testing.T) {
 }
 
 // A job in a child process begins without outputs. The second stream joins the pass of the first, and the third gets a new one.
+// The fourth takes the index of the third.
 func TestStreamsAreAddedAndRemoved(t *testing.T) {
 	t.Parallel()
 	self, err := os.Executable()
 	require.NoError(t, err)
-	f, servers := newFixture(t), []*soundServer{newSoundServer(t), newSoundServer(t), newSoundServer(t)}
+	f := newFixture(t)
+	servers := []*soundServer{newSoundServer(t), newSoundServer(t), newSoundServer(t), newSoundServer(t)}
 	var outputs []Output
 	job := f.job()
 	leg := newRecorder(t, job.Store, "001-a")
@@ -162,7 +165,13 @@ func TestStreamsAreAddedAndRemoved(t *testing.T) {
 		{func() bool { return servers[1].samples.Load() > 0 }, func() { outputs[0].RemovedAt = time.Now() }},
 		{func() bool { return closed(0) }, func() { assert.False(t, closed(1)); outputs[1].RemovedAt = time.Now() }},
 		{func() bool { return closed(1) }, func() { add(2) }},
-		{func() bool { return servers[2].samples.Load() > 0 }, func() { leg.write(timeline.FileName, lines(ended(3000))); leg.close() }},
+		{func() bool { return servers[2].samples.Load() > 0 }, func() {
+			outputs[2] = Output{Format: WebSocket, URL: servers[3].URL, Generation: 1}
+		}},
+		{func() bool { return closed(2) && servers[3].samples.Load() > 0 }, func() {
+			leg.write(timeline.FileName, lines(ended(3000)))
+			leg.close()
+		}},
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), testneed.Patience)
 	defer cancel()
@@ -175,6 +184,8 @@ func TestStreamsAreAddedAndRemoved(t *testing.T) {
 	require.Empty(t, steps)
 	require.NoError(t, err)
 	require.Len(t, results, 3)
+	require.Equal(t, 1, results[2].Generation)
+	servers = slices.Delete(servers, 2, 3)
 	for i, r := range results {
 		<-servers[i].closed
 		require.Empty(t, r.Error)
