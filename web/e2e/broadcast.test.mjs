@@ -106,7 +106,8 @@ describe('a broadcast', () => {
       const playlist = ada.requests.findLast((r) => r.url().endsWith('.m3u8')).url()
       await sleep(departureMs)
       await until('the playlist ends with the room', async () => (await (await fetch(playlist)).text()).includes('#EXT-X-ENDLIST'))
-      await until('the whole broadcast can be replayed', async () => (await fetch(new URL('index.m3u8', playlist))).ok)
+      const replay = await fetch(new URL('index.m3u8', playlist))
+      assert.equal(replay.status, 404, 'a link without a recording leaves nothing to replay')
     } finally {
       await encoder.stop()
     }
