@@ -214,7 +214,7 @@ log:
   level: info                # debug, info, warn, error
   format: text               # text or json
 
-audit:                       # a JSON line for each administrative action: who, what, when, from which address (docs/operations/security.md)
+audit:                       # a JSON line for each administrative action: who, what, when, from which address (docs/operations/audit.md)
   file: ""                   # path; reopened after rotation; empty: data_dir/audit.log, and without users' names the node's log
 
 projects:                    # several applications on one mesh (docs/operations/projects.md); the same on all nodes

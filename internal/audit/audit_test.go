@@ -152,9 +152,9 @@ func TestFullDisk(t *testing.T) {
 	require.Contains(t, complaints.String(), "still the old file")
 }
 
-// docs/operations/security.md explains every action.
+// docs/operations/audit.md explains every action.
 func TestDocsNameEveryAction(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operations/security.md")
+	page, err := os.ReadFile("../../docs/operations/audit.md")
 	require.NoError(t, err)
 	file, err := parser.ParseFile(token.NewFileSet(), "actions.go", nil, 0)
 	require.NoError(t, err)

@@ -13,7 +13,7 @@
 // # Entry points
 //
 // [New], [Log.Run], [Log.Add], [Log.Erase], [Log.EraseEarlier], [Log.Recent]; [Destination], [DefaultDestination].
-// Actions are the constants of this package; docs/operations/security.md explains each (verified by a test).
+// Actions are the constants of this package; docs/operations/audit.md explains each (verified by a test).
 //
 // # Goroutines
 //

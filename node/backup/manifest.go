@@ -11,7 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// The formats of the files in an archive that this release reads, as docs/operations/backup.md lists them.
+// The formats of the files in an archive that this release reads, as docs/operations/upgrade.md lists them.
 const (
 	dataFormat       = 1
 	recordingsFormat = 1

@@ -1,5 +1,6 @@
-// Package tutorial tests the pages that a reader follows step by step: those in docs/tutorials, and docs/operations/backup.md. Its tests take the
-// commands and files out of the Markdown, run them as they are written, and compare what they print with what the page shows.
+// Package tutorial tests the pages that a reader follows step by step: those in docs/tutorials, and backup.md,
+// database.md and upgrade.md in docs/operations. Its tests take the commands and files out of the Markdown, run them
+// as they are written, and compare what they print with what the page shows.
 //
 // # Writing a page
 //

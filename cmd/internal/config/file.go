@@ -217,7 +217,7 @@ type File struct {
 		// How long a timeline is kept, at least 1h.
 		Keep *Duration `yaml:"keep"`
 		// The region in which the PostgreSQL of `calls.database` runs, for data residency. It gets the timelines of a
-		// [pinned room](../operations/edges.md#pin-a-room-to-regions) only if the pin has this region.
+		// [pinned room](../operations/residency.md) only if the pin has this region.
 		DatabaseRegion string `yaml:"database_region"`
 		// The URL of a collector's OTLP/HTTP receiver, such as `http://collector.example:4318`. It gets the timelines of all rooms as log
 		// records, with the names of people. Default: none, also if traces have a collector.
@@ -232,7 +232,7 @@ type File struct {
 		// The log format: `text` or `json`. Default: `text`.
 		Format string `yaml:"format"`
 	} `yaml:"log"`
-	// The [audit log](../operations/security.md), which has a line of JSON for each administrative action.
+	// The [audit log](../operations/audit.md), which has a line of JSON for each administrative action.
 	Audit struct {
 		// The path of the audit log. The node opens it again after a rotation. Default: `audit.log` in `data_dir`, and the node's log, with `"msg":"audit"` and without the names of users.
 		File string `yaml:"file"`
