@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/trace"
@@ -90,7 +89,7 @@ type Config struct {
 	// Checks sets how often the node checks itself. For tests.
 	Checks Checks
 	// Host is an emulated machine whose ports take the place of the system's, for the mesh, HTTP and media. For tests.
-	Host *testnet.Host
+	Host Host
 }
 
 // Checks contains the intervals at which a node checks itself. Zero selects the default.
@@ -126,8 +125,9 @@ type MeshConfig struct {
 	// Direct sends media to nodes that support it as UDP packets outside QUIC, encrypted with keys from the QUIC handshake. That takes less
 	// CPU time than QUIC DATAGRAM frames, which are used otherwise.
 	Direct bool
-	// Delays emulates one-way delays to other nodes, by their mesh address. For experiments with a mesh on one machine.
-	Delays map[netip.AddrPort]time.Duration
+	// WrapSocket, if set, wraps the UDP socket for other nodes, as for emulated delays. It takes over the socket,
+	// and closes it on an error.
+	WrapSocket func(net.PacketConn) (net.PacketConn, error)
 	// Profile selects the gossip timings: "wan" (default), "lan" or "dev".
 	Profile string
 }

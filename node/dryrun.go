@@ -63,7 +63,7 @@ var anyLoopbackPort = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}),
 func (c *Config) isolated(dir string) Config {
 	d := c.withURLs() // the folder of the real certificate stays: New only reads it
 	d.HTTP.ClientURL, d.Mesh.Advertise = cmp.Or(d.HTTP.ClientURL, d.HTTP.clientURL()), d.Mesh.advertise()
-	d.DataDir, d.Audit, d.Mesh.Delays = dir, io.Discard, nil
+	d.DataDir, d.Audit, d.Mesh.WrapSocket = dir, io.Discard, nil
 	for _, a := range []*netip.AddrPort{&d.HTTP.TLS.Redirect, &d.DNS.Listen, &d.Ingress.RTMP, &d.Ingress.RTMPS, &d.Ingress.SRT} {
 		if a.IsValid() {
 			*a = anyLoopbackPort

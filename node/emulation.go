@@ -8,34 +8,34 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/meridian-sfu/meridian/bench/lab/testnet"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
 	"github.com/meridian-sfu/meridian/sfu"
 )
 
-// meshConn opens the mesh socket on an emulated host, or with emulated delays. If neither is configured, it returns nil, and package meshnet
-// opens the socket.
-func (n *Node) meshConn() (pc net.PacketConn, err error) {
+// Host is an emulated machine, on which a node listens and dials in place of the system's network.
+type Host interface {
+	Addr() netip.Addr
+	ListenPacket(port uint16) (net.PacketConn, error)
+	ListenTCP(port uint16) (net.Listener, error)
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// meshSocket opens the mesh socket if it is on an emulated host, or wrapped. Otherwise it returns nil, and package
+// meshnet opens the socket.
+func (c *Config) meshSocket() (pc net.PacketConn, err error) {
 	switch {
-	case n.cfg.Host != nil:
-		pc, err = n.cfg.Host.ListenUDP(n.cfg.Mesh.Listen.Port())
-	case len(n.cfg.Mesh.Delays) > 0:
-		pc, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(n.cfg.Mesh.Listen))
+	case c.Host != nil:
+		pc, err = c.Host.ListenPacket(c.Mesh.Listen.Port())
+	case c.Mesh.WrapSocket != nil:
+		pc, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(c.Mesh.Listen))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("node: mesh.listen: %w (is another program using the port?)", err)
 	}
-	if len(n.cfg.Mesh.Delays) == 0 {
+	if c.Mesh.WrapSocket == nil {
 		return pc, nil
 	}
-	conn := testnet.NewDelayConn(pc, uint64(n.started.UnixNano()))
-	for to, delay := range n.cfg.Mesh.Delays {
-		if err := conn.Set(to, testnet.Link{Delay: delay}); err != nil {
-			_ = conn.Close()
-			return nil, fmt.Errorf("node: mesh.emulated_delays: %w", err)
-		}
-	}
-	return conn, nil
+	return c.Mesh.WrapSocket(pc)
 }
 
 // listenTCP opens a TCP port of the node's host.
@@ -52,7 +52,7 @@ func (c *Config) emulateMedia(sc *sfu.Config) (err error) {
 		return nil
 	}
 	sc.Listen = []netip.Addr{c.Host.Addr()}
-	if sc.UDPConn, err = c.Host.ListenUDP(uint16(sc.UDPPort)); err == nil && sc.TCPPort >= 0 {
+	if sc.UDPConn, err = c.Host.ListenPacket(uint16(sc.UDPPort)); err == nil && sc.TCPPort >= 0 {
 		sc.TCPListener, err = c.Host.ListenTCP(uint16(sc.TCPPort))
 	}
 	return err

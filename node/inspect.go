@@ -1,8 +1,6 @@
 package node
 
 import (
-	"net"
-
 	"github.com/meridian-sfu/meridian/cascade"
 	"github.com/meridian-sfu/meridian/cascade/upstream"
 	"github.com/meridian-sfu/meridian/cluster/raft"
@@ -15,7 +13,6 @@ import (
 
 // Parts contains the components of a node, for programs that run a node and inspect it, such as the tests in package test.
 type Parts struct {
-	Socket       net.PacketConn // the mesh network's socket; nil unless delays are emulated
 	Gossip       *gossip.Gossip
 	Ownership    *raft.Ownership
 	Cascade      *cascade.Cascade
@@ -29,7 +26,7 @@ type Parts struct {
 // Parts returns the components. The node still owns them.
 func (n *Node) Parts() Parts {
 	return Parts{
-		Socket: n.socket, Gossip: n.gossip, Ownership: n.ownership, Cascade: n.cascade, Upstreams: n.upstreams,
+		Gossip: n.gossip, Ownership: n.ownership, Cascade: n.cascade, Upstreams: n.upstreams,
 		Directory: n.directory, Rooms: n.rooms, Entrance: &n.admitter, Reachability: n.reachability(),
 	}
 }

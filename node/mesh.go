@@ -24,12 +24,13 @@ func (n *Node) buildMesh(reg prometheus.Registerer) error {
 	if id.NodeID() != n.cfg.ID {
 		return fmt.Errorf("node: %s is the certificate of node %q, but node.id is %q", n.cfg.Mesh.CertFile, id.NodeID(), n.cfg.ID)
 	}
-	if n.socket, err = n.meshConn(); err != nil {
+	socket, err := n.cfg.meshSocket()
+	if err != nil {
 		return err
 	}
 	mc := meshnet.DefaultConfig()
 	mc.Listen, mc.Direct = n.cfg.Mesh.Listen, n.cfg.Mesh.Direct
-	if n.mesh, err = meshnet.New(mc, id, n.socket, n.log, reg); err != nil {
+	if n.mesh, err = meshnet.New(mc, id, socket, n.log, reg); err != nil {
 		return fmt.Errorf("node: mesh.listen: %w", err)
 	}
 

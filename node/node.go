@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"path/filepath"
 	"time"
 
@@ -78,7 +77,6 @@ type Node struct {
 	meter    *meter.Meter
 
 	// These components connect the nodes, and agree on the members of the mesh and the owners of rooms.
-	socket      net.PacketConn // mesh port with emulated delays, or nil if package meshnet opens the port
 	mesh        *meshnet.Network
 	gossip      *gossip.Gossip
 	cluster     *cluster.Cluster

@@ -43,9 +43,6 @@ func TestImportsPointDown(t *testing.T) {
 		used[top] = true
 		for _, imp := range f.imports {
 			pkg, own := strings.CutPrefix(imp, module)
-			if f.pkg == "node" && pkg == "bench/lab/testnet" {
-				continue
-			}
 			if own && !f.test && !mayImport(floor, f.pkg, pkg) {
 				t.Errorf("%s imports %s, which is not below it in ARCHITECTURE.md", f.path, pkg)
 			}

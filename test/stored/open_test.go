@@ -261,7 +261,7 @@ func identity(t *testing.T, ca *meshnet.CA, name mesh.NodeID) *meshnet.Identity 
 
 // connect opens a connection to a node's mesh port, and returns why it has ended a second later.
 func connect(t *testing.T, id *meshnet.Identity, to node.Config) error {
-	socket, err := to.Host.ListenUDP(0)
+	socket, err := to.Host.ListenPacket(0)
 	require.NoError(t, err)
 	n, err := meshnet.New(meshnet.DefaultConfig(), id, socket, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	require.NoError(t, err)

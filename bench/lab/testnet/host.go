@@ -38,6 +38,15 @@ func (h *Host) ListenUDP(port uint16) (*Endpoint, error) {
 	return e, err
 }
 
+// ListenPacket is ListenUDP for callers that take any socket.
+func (h *Host) ListenPacket(port uint16) (net.PacketConn, error) {
+	e, err := h.ListenUDP(port)
+	if err != nil {
+		return nil, err
+	}
+	return e, nil
+}
+
 // ListenTCP opens a TCP port. Port 0 selects a free one. The error wraps ErrAddrInUse.
 func (h *Host) ListenTCP(port uint16) (net.Listener, error) {
 	s := h.net

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -63,15 +62,13 @@ func (f *File) NodeConfig() (node.Config, error) {
 	if f.Mesh.Profile != "" {
 		m.Profile = strings.ToLower(f.Mesh.Profile)
 	}
+	delays := emulatedDelays{}
 	for to, delay := range f.Mesh.Delays {
 		addr, err := netip.ParseAddrPort(to)
 		fail("mesh.emulated_delays", err)
 		d, err := userinput.ParseDuration(delay)
 		fail("mesh.emulated_delays", err)
-		if m.Delays == nil {
-			m.Delays = map[netip.AddrPort]time.Duration{}
-		}
-		m.Delays[addr] = d
+		delays[addr], m.WrapSocket = d, delays.wrap
 	}
 
 	h := &cfg.HTTP

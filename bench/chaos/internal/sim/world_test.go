@@ -75,7 +75,10 @@ func (w *virtualWorld) Start(m Machine) (Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &virtualProcess{Host: cfg.Host, world: w, dataDir: m.DataDir, storage: cfg.Media.Recording.Storage.Folder, done: make(chan struct{})}
+	p := &virtualProcess{
+		Host: cfg.Host.(*testnet.Host), world: w, dataDir: m.DataDir, storage: cfg.Media.Recording.Storage.Folder,
+		done: make(chan struct{}),
+	}
 	log := slog.New(slog.DiscardHandler)
 	if w.log != nil {
 		p.level.Set(slog.LevelDebug)
