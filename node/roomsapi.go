@@ -250,6 +250,9 @@ func (ra *roomsAPI) UpdateParticipant(ctx context.Context, room mesh.RoomName, i
 			p.Attributes[k] = v
 		}
 	}
+	if err := ra.directory.CheckRecord(p); err != nil && u.Permission != nil { // before the permission is recorded
+		return before, api.Fail(api.ErrConflict, err.Error())
+	}
 	return p, ra.change(ctx, room, &before, change)
 }
 

@@ -18,8 +18,9 @@ import (
 type statedLimit struct {
 	page, says string // a file in docs, and its words
 	max        int
-	cause      string // a regular expression for the refusal. If it is empty, more than max are accepted.
-	large      bool   // Reaching it takes so long that only 'make test-long' does.
+	cause      string        // a regular expression for the refusal. If it is empty, more than max are accepted.
+	large      bool          // Reaching it takes so long that only 'make test-long' does.
+	patience   time.Duration // that a trial waits by itself
 	config     func(*node.Config)
 	start      func(m *limitMesh) limitTrial
 }
@@ -102,7 +103,7 @@ func (l statedLimit) check(t *testing.T) {
 	} else {
 		require.Error(t, err, "past the limit")
 		require.Regexp(t, l.cause, err.Error())
-		require.Less(t, time.Since(began), 5*time.Second, "the wait for the refusal, in virtual time")
+		require.Less(t, time.Since(began), 5*time.Second+l.patience, "the wait for the refusal, in virtual time")
 	}
 	trial.works()
 
