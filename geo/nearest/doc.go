@@ -16,6 +16,17 @@
 // apart, such as a carrier's NAT, has a wide spread. Where a network's best figure is much worse than a candidate's distance explains, some of its
 // clients try that candidate. Three calls in a row that are far from a figure replace it. If they are slower, the network tries its other candidates again.
 //
+// A call counts after five seconds or at its end, again when its address or node changes, and again every ten minutes.
+// A node at 80 % CPU counts none. Only the media address counts, because a client can forge a forwarding header; a
+// relay that it hides is its own network. Each percent of loss counts as 10 ms.
+//
+// If three calls were 20 ms slower than a candidate's distance explains, a quarter of the network's clients try it,
+// until one call shows that it is no better. A candidate that lost is tried by one client in fifty, about once an
+// hour. A provider's figures cover about 500 km, and count once three of its networks have had a call.
+//
+// A call is moved by its minimum RTT over 15 to 30 s, so that a queue moves nobody. The client resumes at the URL that
+// it knows, whose node proxies its signalling to the new edge from then on.
+//
 // # Goroutines
 //
 // [Replicator.Run]: one. Everything else runs in its caller's, and is safe for concurrent use.
