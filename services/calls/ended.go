@@ -1,7 +1,6 @@
 package calls
 
 import (
-	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/services/calls/internal/denylist"
@@ -19,15 +18,18 @@ func (s *Service) ErasedSince(id string, issued time.Time) bool {
 
 // TokenEnded reports whether a device that used a token was signed out. If the deny list cannot tell, the settings in
 // this node's memory do, which has those of every user with an inbox here.
-func (s *Service) TokenEnded(id string, token user.TokenID) bool {
+func (s *Service) TokenEnded(id string, token user.TokenID, issued time.Time) bool {
 	k := s.keyOf(id)
+	if s.db.deny.view().entry(k).EndsTokens(k, issued) {
+		return true
+	}
 	if answer := s.db.deny.check(k, k.Token(token)); answer != denylist.Unknown {
 		return answer == denylist.Denied
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.users.people[id]
-	return p != nil && p.user != nil && slices.Contains(p.user.EndedTokens, token)
+	return p != nil && p.user != nil && p.user.Ended(token, issued)
 }
 
 // WasSignedOut reports whether the deny list has a sign-out of a device. It may have signed in again since.

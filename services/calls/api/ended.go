@@ -25,7 +25,7 @@ func (r *request) checkEnded() error {
 		return nil
 	case r.calls.ErasedSince(r.id.User, r.id.Issued):
 		return r.checkRepeatedErasure()
-	case !r.calls.TokenEnded(r.id.User, r.token):
+	case !r.calls.TokenEnded(r.id.User, r.token, r.id.Issued):
 		return nil
 	}
 	device := r.URL.Query().Get("device")

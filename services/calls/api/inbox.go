@@ -56,6 +56,7 @@ type socket struct {
 	signer       signer
 	key, secret  string       // API key that signed the device's token; empty for a guest, and for a token of an identity provider
 	token        user.TokenID // may be empty
+	issued       time.Time    // of the token
 	edge         destination
 	expires      time.Time
 
@@ -81,7 +82,8 @@ func (a *API) inbox(r *request) (any, error) {
 		return nil, calls.Invalid(err)
 	}
 	s := &socket{api: a, calls: r.calls, user: r.who.User, device: strings.Clone(device), signer: r.signer(), edge: edge, expires: r.id.Expires}
-	if s.token = r.token; r.id.GuestOf == "" { // A guest is in a call already, and cannot get another token.
+	s.token, s.issued = r.token, r.id.Issued
+	if r.id.GuestOf == "" { // A guest is in a call already, and cannot get another token.
 		s.key, s.secret = r.id.Key, a.Keys()[r.id.Key]
 	}
 	if s.inbox, err = a.connect(r, s.device); errors.Is(err, calls.ErrSignedOut) {
@@ -172,7 +174,9 @@ func (s *socket) withdrawn() bool {
 	return s.signer.signIn != "" && s.api.siteOf(s.signer.project).URL == "" || s.key != "" && (s.secret == "" || s.api.Keys()[s.key] != s.secret)
 }
 
-func (s *socket) tokenEnded() bool { return s.token != "" && s.calls.TokenEnded(s.user, s.token) }
+func (s *socket) tokenEnded() bool {
+	return s.token != "" && s.calls.TokenEnded(s.user, s.token, s.issued)
+}
 
 // ping checks that the device is still there, and its token still valid.
 func (s *socket) ping() {

@@ -34,7 +34,7 @@ type userBody struct {
 
 func describeUser(u *user.User) userBody {
 	body := userBody{ID: u.ID, Name: u.Name, Settings: u.Settings, Version: u.Version}
-	body.Devices, body.EndedTokens = make([]deviceBody, len(u.Devices)), nil
+	body.Devices, body.EndedTokens, body.TokensFrom = make([]deviceBody, len(u.Devices)), nil, 0
 	for i, d := range u.Devices {
 		if body.Devices[i].ID = d.ID; d.Push != nil {
 			body.Devices[i].Service = d.Push.Service

@@ -43,12 +43,14 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	var others []string // the users from whom the address is taken
 	s.lockUser(up, now)
 	s.users([]string{up.User}, &found)
-	var tokens []user.TokenID // of the device that is signed out
-	if up.Lost {
-		var token string
+	var tokens []user.TokenID // that the device has used
+	if up.Device != "" {
+		var column string
 		s.Each(`SELECT token FROM devices WHERE user_id = ? AND id = ?`,
-			[]any{s.Stored(up.User), up.Device}, []any{&token}, func() error {
-				tokens = append(tokens, user.TokenID(token))
+			[]any{s.Stored(up.User), up.Device}, []any{&column}, func() error {
+				for token := range strings.FieldsSeq(column) {
+					tokens = append(tokens, user.TokenID(token))
+				}
 				return nil
 			})
 	}
@@ -105,7 +107,7 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 		}
 	case up.Seen && u.KeepsOut(up.Device, up.Issued):
 	default:
-		if s.useDevice(u, up.Device, up.Token, now); up.Push != nil {
+		if s.useDevice(u, up.Device, user.AddTokens(tokens, []user.TokenID{up.Token}, now), now); up.Push != nil {
 			consents = append(consents, user.Consent{Purpose: "push", Device: up.Device, Given: true})
 			s.takeAddress(u.ID, up.Device, up.Push, now)
 		}
@@ -146,17 +148,19 @@ func (s *session) lockUser(up *Update, now time.Time) {
 		s.ProjectColumn(), s.Stored(up.User), sqldb.Encode(user.New("", "").Settings), sqldb.Millis(now), seen, sqldb.Millis(now))
 }
 
-// useDevice creates a device or notes its use, with the token unless that is empty. A new one has read all
-// earlier events.
-func (s *session) useDevice(u *user.User, id string, token user.TokenID, now time.Time) {
+// useDevice creates a device or notes its use, with all its tokens. A new one has read all earlier events.
+func (s *session) useDevice(u *user.User, id string, tokens []user.TokenID, now time.Time) {
 	if u.Device(id) == nil && len(u.Devices) >= user.MaxDevices {
 		s.Exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, s.Stored(u.ID), u.Devices[0].ID)
 		u.Devices = u.Devices[1:]
 	}
+	var column strings.Builder
+	for _, token := range tokens {
+		column.WriteString(string(token) + " ")
+	}
 	s.Exec(`INSERT INTO devices (project, user_id, id, push, read_until, used_at, token) VALUES (?, ?, ?, '', ?, ?, ?)
-		ON CONFLICT (user_id, id) DO UPDATE SET used_at = excluded.used_at,
-		token = coalesce(nullif(excluded.token, ''), devices.token)`,
-		s.ProjectColumn(), s.Stored(u.ID), id, sqldb.Millis(now), sqldb.Millis(now), string(token))
+		ON CONFLICT (user_id, id) DO UPDATE SET used_at = excluded.used_at, token = excluded.token`,
+		s.ProjectColumn(), s.Stored(u.ID), id, sqldb.Millis(now), sqldb.Millis(now), column.String())
 }
 
 // takeAddress gives an address to a device, and takes it from any other of the project: who signs in on a phone must not get the rings of its former user.

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/services/calls/user"
 )
 
 func TestTokenOfALostDeviceEndsWithIt(t *testing.T) {
@@ -40,5 +42,35 @@ func TestTokenOfALostDeviceEndsWithIt(t *testing.T) {
 		time.Sleep(2 * time.Hour) // The tokens have expired.
 		m.a.as("").ok("DELETE", "/v1/devices/tablet?user=bob", "")
 		require.NotContains(t, m.b.as("bob").ok("GET", "/v1/users/me/export", "").text, "ended_tokens")
+	})
+}
+
+// An app gets a new token long before the last one expires, and the earlier ones are still on the phone.
+func TestEarlierTokensOfALostDeviceEndWithIt(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, m *cluster) {
+		for _, renewals := range []int{3, user.MaxTokens + 3} {
+			time.Sleep(2 * time.Second)
+			laptop := m.b.as("bob")
+			laptop.connect("laptop")
+			var stolen []client
+			for range renewals {
+				time.Sleep(2 * time.Second)
+				stolen = append(stolen, m.c.as("bob"))
+				stolen[len(stolen)-1].connect("phone").close()
+			}
+			m.a.as("").ok("DELETE", "/v1/devices/phone?user=bob", "")
+			time.Sleep(2 * time.Second)
+			for i, thief := range stolen {
+				thief.node = m.all()[i%len(m.all())]
+				thief.refused(401, "unauthorized", "GET", "/v1/calls", "")
+			}
+			if renewals <= user.MaxTokens {
+				laptop.ok("GET", "/v1/calls", "")
+			}
+			later := m.b.as("bob")
+			time.Sleep(2 * time.Second)
+			m.a.as("").ok("DELETE", "/v1/devices/tablet?user=bob", "")
+			later.ok("GET", "/v1/calls", "")
+		}
 	})
 }

@@ -1,6 +1,7 @@
 package user
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -18,14 +19,44 @@ func IDOfToken(jwt string, expires time.Time) TokenID {
 	return TokenID(fmt.Sprintf("%x.%d", sum[:8], expires.Unix()))
 }
 
-func (t TokenID) expired(now time.Time) bool {
+func (t TokenID) expiry() int64 {
 	_, text, _ := strings.Cut(string(t), ".")
 	seconds, _ := strconv.ParseInt(text, 10, 64) // The empty ID has expired.
-	return seconds < now.Unix()
+	return seconds
 }
 
-// EndTokens adds to EndedTokens, and forgets those that have expired.
+// MaxTokens is how many unexpired tokens are remembered singly: of a device, and of a user's lost devices together.
+const MaxTokens = 32
+
+// overflow begins the TokenID that stands for the tokens which a full list has dropped. It has their latest expiry.
+const overflow = "*."
+
+func (t TokenID) isOverflow() bool { return strings.HasPrefix(string(t), overflow) }
+
+// AddTokens returns the unexpired ones of some tokens, by expiry. Those beyond MaxTokens are folded into one.
+func AddTokens(list, more []TokenID, now time.Time) []TokenID {
+	all := slices.DeleteFunc(slices.Concat(list, more), func(t TokenID) bool { return t.expiry() < now.Unix() })
+	slices.SortFunc(all, func(a, b TokenID) int {
+		return cmp.Or(cmp.Compare(a.expiry(), b.expiry()), cmp.Compare(a, b))
+	})
+	if all = slices.Compact(all); len(all) > MaxTokens {
+		all = all[len(all)-MaxTokens:]
+		all[0] = TokenID(overflow + strconv.FormatInt(all[0].expiry(), 10))
+	}
+	return all
+}
+
+// EndTokens adds to EndedTokens, and forgets those that have expired. If not all can be named, it ends all tokens that
+// the user has.
 func (u *User) EndTokens(tokens []TokenID, now time.Time) {
-	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(u.EndedTokens, tokens))))
-	u.EndedTokens = slices.DeleteFunc(all, func(t TokenID) bool { return t.expired(now) })
+	all := AddTokens(u.EndedTokens, tokens, now)
+	if slices.ContainsFunc(all, TokenID.isOverflow) {
+		u.TokensFrom = max(u.TokensFrom, now.Unix()+1)
+	}
+	u.EndedTokens = slices.DeleteFunc(all, TokenID.isOverflow)
+}
+
+// Ended reports whether a token has ended with a device. issued is zero if the token does not say when.
+func (u *User) Ended(token TokenID, issued time.Time) bool {
+	return slices.Contains(u.EndedTokens, token) || !issued.IsZero() && issued.Unix() < u.TokensFrom
 }

@@ -52,6 +52,7 @@ type Settings struct {
 	Lost []LostDevice `json:"lost_devices,omitempty"` // oldest first
 
 	EndedTokens []TokenID `json:"ended_tokens,omitempty"` // of the devices that were signed out, until they expire
+	TokensFrom  int64     `json:"tokens_from,omitempty"`  // Unix seconds; tokens issued earlier have ended
 }
 
 // Visibility says who may see a user's presence.

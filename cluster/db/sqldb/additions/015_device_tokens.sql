@@ -1,6 +1,6 @@
--- The token with which a device has last opened its inbox or set its push address. Signing the device out ends it.
+-- The tokens with which a device has opened its inbox or set its push address. Signing the device out ends them.
 
 -- +goose Up
 -- +goose StatementBegin
-ALTER TABLE devices ADD COLUMN token TEXT NOT NULL DEFAULT ''; -- a user.TokenID, or empty
+ALTER TABLE devices ADD COLUMN token TEXT NOT NULL DEFAULT ''; -- each user.TokenID, and a space
 -- +goose StatementEnd

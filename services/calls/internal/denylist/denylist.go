@@ -57,6 +57,15 @@ func (k Key) Device(id string) Mark { return k.mark('d', id) }
 // Token returns the mark for the token of a device that was signed out.
 func (k Key) Token(id user.TokenID) Mark { return k.mark('t', string(id)) }
 
+// issuedIn returns the mark for the tokens that were issued in the nth span of 2^bits seconds since 1970. All earlier
+// times than a given one make up one such span for each bit that is set in it.
+func (k Key) issuedIn(bits int, n int64) Mark {
+	return k.mark('i', string(binary.AppendVarint([]byte{byte(bits)}, n))) // #nosec G115 -- below timeBits
+}
+
+// timeBits hold any Unix time in seconds.
+const timeBits = 36
+
 // Disturbance returns the mark for the status "do not disturb".
 func (k Key) Disturbance() Mark { return k.mark('s', "") }
 
@@ -85,6 +94,11 @@ func (k Key) Entry(u *user.User) Entry {
 	for _, t := range u.EndedTokens {
 		e.Marks = append(e.Marks, k.Token(t))
 	}
+	for bits := range timeBits {
+		if n := u.TokensFrom >> bits; n&1 == 1 {
+			e.Marks = append(e.Marks, k.issuedIn(bits, n-1))
+		}
+	}
 	if u.Status == user.DoNotDisturb {
 		e.Marks = append(e.Marks, k.Disturbance())
 	}
@@ -98,6 +112,19 @@ func (e Entry) Forbids() bool { return e.Opaque || len(e.Marks) > 0 }
 // SignsOut reports whether the entry of a key has the mark of a device, or that of all devices.
 func (e Entry) SignsOut(k Key, device string) bool {
 	return slices.Contains(e.Marks, k.Device(device)) || slices.Contains(e.Marks, k.Device(user.AnyDevice))
+}
+
+// EndsTokens reports whether the entry of a key ends all tokens that were issued at a time, which may be zero.
+func (e Entry) EndsTokens(k Key, issued time.Time) bool {
+	if len(e.Marks) == 0 || issued.IsZero() {
+		return false
+	}
+	for bits := range timeBits {
+		if _, marked := slices.BinarySearch(e.Marks, k.issuedIn(bits, issued.Unix()>>bits)); marked {
+			return true
+		}
+	}
+	return false
 }
 
 // Answer is what the list says of a mark.
