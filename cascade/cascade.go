@@ -235,23 +235,6 @@ func (c *Cascade) Steady(node mesh.NodeID) bool {
 	return ok && p.link != nil && p.link.up.Load() && !p.link.doubtful.Load()
 }
 
-// silentFor is how long Silent remembers a node: longer than gossip takes to find it dead.
-const silentFor = time.Minute
-
-// Silent reports whether the latest link to a node was closed because the node did not answer, and a new one is being tried in vain.
-//
-// Deprecated: Use Answers, or Alive.
-func (c *Cascade) Silent(node mesh.NodeID) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p, ok := c.peers[node]
-	if !ok {
-		return false
-	}
-	at := time.Duration(p.silentAt.Load())
-	return at != 0 && c.now()-at < silentFor
-}
-
 // isolated reports whether all other links that were up are silent too, even if for a shorter time. Then it is this node
 // that has lost its network, and the silence says nothing about the peer. With a single link it returns false.
 func (c *Cascade) isolated(l *link, now time.Duration) bool {

@@ -48,7 +48,6 @@ func (l *link) answered(now time.Duration) {
 	}
 	if up {
 		l.wasUp.Store(true)
-		l.peer.silentAt.Store(0)
 		if !l.up.Swap(true) {
 			l.c.linkChanged(l.peer.id, true)
 		}
@@ -91,7 +90,6 @@ func (t *ticker) liveness(now time.Duration) (due time.Duration) {
 	case liveness.Nothing:
 	}
 	if closing {
-		l.peer.silentAt.Store(int64(l.c.now()))
 		l.close(cascadepb.CloseReason_CLOSE_REASON_SILENT)
 	}
 	return due

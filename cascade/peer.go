@@ -40,8 +40,6 @@ type peer struct {
 
 	reception reception
 
-	silentAt atomic.Int64 // when a link was closed because the node was silent; 0 if one has been up since
-
 	// Guarded by Cascade.mu.
 	link       *link // the current link, opening or established
 	keeps      int   // calls of Keep that were not released
@@ -266,9 +264,6 @@ func (p *peer) push(e peerEvent) {
 func (p *peer) linkEnded(l *link, now time.Duration) {
 	p.c.mu.Lock()
 	if p.link == l {
-		if l.wasUp.Load() && !l.up.Load() { // whichever side has closed it
-			p.silentAt.Store(int64(now))
-		}
 		p.link = nil
 		p.failedLocked(now, now-l.born >= linkProven)
 	}

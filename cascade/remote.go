@@ -51,11 +51,6 @@ func (r *RemoteSource) PullFrom(node mesh.NodeID) { r.remote.pullFrom(node) }
 // gap. Standby has no effect while the source is pulled from that node anyway.
 func (r *RemoteSource) Standby(node mesh.NodeID, always bool) { r.remote.setStandby(node, always) }
 
-// Beside is the former name of Standby.
-//
-// Deprecated: use Standby.
-func (r *RemoteSource) Beside(node mesh.NodeID, always bool) { r.Standby(node, always) }
-
 // RemoteStatus says from which nodes a source is pulled, and which nodes pull it from here.
 type RemoteStatus struct {
 	From     mesh.NodeID   // the node it is pulled from, perhaps not yet open
@@ -66,9 +61,6 @@ type RemoteStatus struct {
 	Standby         mesh.NodeID   // the node named by RemoteSource.Standby, while it is used; "" if none
 	StandbyRefusals int           // by that node, since it last accepted
 	Waiting         []mesh.NodeID // other nodes with a flow from here that has no demand yet
-
-	Beside         mesh.NodeID // Deprecated: the same as Standby.
-	BesideRefusals int         // Deprecated: the same as StandbyRefusals.
 }
 
 // Status returns from where the source is pulled, and which nodes pull it from here.
@@ -80,7 +72,6 @@ func (r *RemoteSource) Status() RemoteStatus {
 	s := RemoteStatus{From: primary.peer.id, Flowing: primary.flowing.Load(), Refusals: int(primary.refusals.Load())}
 	if standby := r.remote.standby; standby != nil {
 		s.Standby, s.StandbyRefusals = standby.peer.id, int(standby.refusals.Load())
-		s.Beside, s.BesideRefusals = s.Standby, s.StandbyRefusals
 	}
 	for f := range r.remote.relayedTo {
 		if f.standby() {

@@ -177,7 +177,7 @@ func (s *Service) release(c *client) {
 	}
 }
 
-// discard closes a broken client as soon as it is unused. That cannot wait for closeIdle, because some deprecated constructors never run their cluster.
+// discard closes a broken client as soon as it is unused.
 func (s *Service) discard(peer mesh.NodeID, c *client) {
 	s.mu.Lock()
 	if s.clients[peer] == c {

@@ -60,7 +60,9 @@ func TestConnectionsOfAPeerAreBounded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				network := handlers{}
-				cluster.NewStreamMethod(neverRun(network), "wait", func(ctx context.Context, _ mesh.NodeID, _ *cluster.Stream[text, text]) error {
+				node := cluster.New(cluster.Deps{Net: network, Members: noMembers}, slog.New(slog.DiscardHandler))
+				s := node.Service("test", cluster.Limits{RequestBytes: 100, AnswerBytes: 100, Parallel: 100})
+				cluster.NewStreamMethod(s, "wait", func(ctx context.Context, _ mesh.NodeID, _ *cluster.Stream[text, text]) error {
 					<-ctx.Done()
 					return nil
 				})
@@ -81,22 +83,4 @@ func TestConnectionsOfAPeerAreBounded(t *testing.T) {
 			})
 		})
 	}
-}
-
-// neverRun returns a service of a cluster like those of the deprecated constructors that have no Run.
-func neverRun(network cluster.Network) *cluster.Service {
-	c := cluster.NewPrivate("test", network, nil, nil, slog.New(slog.DiscardHandler))
-	return c.Service("test", cluster.Limits{RequestBytes: 100, AnswerBytes: 100, Parallel: 100})
-}
-
-// synctest fails the test if a goroutine is left.
-func TestClusterThatNeverRunsLeavesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		network := handlers{}
-		echo := cluster.NewMethod(neverRun(network), "echo", time.Second, func(_ context.Context, _ mesh.NodeID, q *text) (*text, error) { return q, nil })
-		for range 3 {
-			_, err := echo.Call(t.Context(), "b", &text{})
-			require.ErrorIs(t, err, cluster.ErrDown)
-		}
-	})
 }

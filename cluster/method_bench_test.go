@@ -77,7 +77,7 @@ func loopbackCalls(b *testing.B) map[string]func() error {
 			}
 			_ = s.Close()
 		})
-		c := cluster.NewPrivate("bench", meshnet.Services{Network: n}, nil, nil, log)
+		c := cluster.New(cluster.Deps{Net: meshnet.Services{Network: n}, Members: noMembers}, log)
 		echo := cluster.NewMethod(c.Service("bench", cluster.Limits{RequestBytes: 1000, AnswerBytes: 1000, Parallel: 100}), "echo", time.Minute,
 			func(_ context.Context, _ mesh.NodeID, q *[]byte) (*[]byte, error) { return q, nil })
 		running.Go(func() { _ = n.Run(b.Context()) })

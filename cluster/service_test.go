@@ -324,6 +324,8 @@ func TestClosedConnEndsAlthoughThePeerIgnoresIt(t *testing.T) {
 	})
 }
 
+func noMembers() []mesh.NodeInfo { return nil }
+
 // handlers is a network that only accepts.
 type handlers map[string]func(mesh.NodeID, io.ReadWriteCloser)
 
@@ -347,7 +349,7 @@ func FuzzService(f *testing.F) {
 		synctest.Test(t, func(t *testing.T) {
 			network := handlers{}
 			var log bytes.Buffer
-			c := cluster.NewPrivate("fuzz", network, nil, nil, slog.New(slog.NewTextHandler(&log, nil)))
+			c := cluster.New(cluster.Deps{Net: network, Members: noMembers}, slog.New(slog.NewTextHandler(&log, nil)))
 			var serving atomic.Int32
 			cluster.NewMethod(c.Service("test", cluster.Limits{RequestBytes: 100, AnswerBytes: 100, Parallel: 2}), "echo", time.Second,
 				func(ctx context.Context, _ mesh.NodeID, q *text) (*text, error) {

@@ -180,8 +180,10 @@ func TestNewKindFollowsTheRules(t *testing.T) {
 			listener.Subscribe([]mesh.SourceID{id}, want)
 			require.Equal(t, want, grows(listener.heard.Load))
 		}
-		recorder, err := eu.rooms.JoinRecorder(t.Context(), "r", "recorder", mesh.ConsentTold) //nolint:staticcheck // released API
+		rec, req := participant.NewRecorder("r", "recorder", mesh.ConsentTold)
+		seat, err := eu.Parts().Entrance.Enter(t.Context(), req, rec)
 		require.NoError(t, err)
+		recorder := seat.(participant.Member)
 		told := func(p *mesh.Participant, _ *mesh.Source) bool { return p.Attributes[mesh.RecordingAttribute] != "" }
 		require.Eventually(t, func() bool { return recorder.Look(told).Media[id] != nil }, patience(t), 10*time.Millisecond)
 		caller.Unpublish(id)

@@ -10,11 +10,6 @@ import (
 //go:embed dist
 var files embed.FS
 
-// Built reports whether the binary contains the page.
-//
-// Deprecated: it always does.
-func Built() bool { return true }
-
 // FS returns the page, rooted at the folder of index.html. Safe for concurrent use.
 func FS() fs.FS {
 	root, err := fs.Sub(files, "dist")

@@ -34,11 +34,6 @@ const (
 	maxDuration = time.Hour
 )
 
-// MinRate was the lowest rate of a Cell.
-//
-// Deprecated: use LowestRate.
-const MinRate = 500_000
-
 // Slack is how much longer than the path's own delay a packet may take and still count as delivered.
 const Slack = 60 * time.Millisecond
 

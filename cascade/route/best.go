@@ -38,11 +38,6 @@ const (
 	ViaDetour              // a gateway of a third region
 )
 
-// Way is the former name of NextHop.
-//
-// Deprecated: use NextHop.
-type Way = NextHop
-
 // NextHop is the node from which a source is pulled.
 type NextHop struct {
 	From mesh.NodeID

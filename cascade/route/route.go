@@ -16,7 +16,7 @@ const (
 
 // Route is the next hop in use, with the state for the hysteresis. The zero value has no next hop.
 type Route struct {
-	Way            // embedded by its former name, which programs use
+	NextHop
 	candidate      NextHop
 	candidateSince time.Duration // when candidate became better by enough
 	failures       int           // recent failures of the path in use
@@ -32,23 +32,23 @@ func (r Route) Update(now time.Duration, s *Snapshot, q Query) Route {
 		r.failures = 0
 	}
 	best := s.Best(q)
-	current, usable := s.costOf(r.Way, q)
+	current, usable := s.costOf(r.NextHop, q)
 	switch {
 	case best.From == r.From && best.Kind == r.Kind:
-		r.Way, r.candidate = best, NextHop{}
+		r.NextHop, r.candidate = best, NextHop{}
 	case !usable || best.Kind == ViaGateway:
 		if r.From != "" && r.Kind != ViaGateway {
 			r.failures, r.lastFailure = r.failures+1, now
 		}
-		r.Way, r.candidate = best, NextHop{}
+		r.NextHop, r.candidate = best, NextHop{}
 	case !isWorthSwitching(current.Cost, best.Cost) && !isDirectAsGood(current, best):
-		r.Way, r.candidate = current, NextHop{}
+		r.NextHop, r.candidate = current, NextHop{}
 	case r.candidate.From != best.From || r.candidate.Kind != best.Kind:
-		r.Way, r.candidate, r.candidateSince = current, best, now
+		r.NextHop, r.candidate, r.candidateSince = current, best, now
 	case now-r.candidateSince >= r.holdDown():
-		r.Way, r.candidate = best, NextHop{}
+		r.NextHop, r.candidate = best, NextHop{}
 	default:
-		r.Way, r.candidate = current, best
+		r.NextHop, r.candidate = current, best
 	}
 	return r
 }

@@ -217,7 +217,7 @@ func TestHysteresis(t *testing.T) {
 	r = r.Update(24*time.Second, s, q)
 	require.Equal(t, Direct, r.Kind, "the wait restarted")
 	r = r.Update(25600*ms, s, q)
-	require.Equal(t, NextHop{"eu1", ViaDetour, 184 * ms}, r.Way)
+	require.Equal(t, NextHop{"eu1", ViaDetour, 184 * ms}, r.NextHop)
 
 	at(185 * ms)
 	for now := range 10 * time.Second / time.Second {

@@ -6,21 +6,9 @@ import (
 	"time"
 )
 
-// TwinLag is the former name of MaxDuplicateLag.
-//
-// Deprecated: use MaxDuplicateLag.
-const TwinLag = MaxDuplicateLag
-
 // MaxDuplicateLag is the largest additional cost of the second path if audio uses both. It limits the gap after a failure of the first path
 // to 60 ms: the 20 ms of a packet, and half of the difference of the round trips.
 const MaxDuplicateLag = 80 * time.Millisecond
-
-// Spare is the former name of Standby.
-//
-// Deprecated: use Standby.
-func (s *Snapshot) Spare(q Query, first, current NextHop) (NextHop, bool) {
-	return s.Standby(q, first, current)
-}
 
 // Standby returns the standby for the next hop first: another parent or gateway, the origin, or a detour over a third region. The standby of
 // a parent covers the failure of that node alone. Other standbys have no node and no region in common with the first path between the origin
@@ -52,11 +40,6 @@ func (s *Snapshot) Standby(q Query, first, current NextHop) (NextHop, bool) {
 	}
 	return best, true
 }
-
-// Twin is the former name of ShouldDuplicate.
-//
-// Deprecated: use ShouldDuplicate.
-func Twin(first, standby NextHop, already bool) bool { return ShouldDuplicate(first, standby, already) }
 
 // ShouldDuplicate reports whether audio should use both paths at the same time: the direct one, and a detour whose cost is higher by at
 // most MaxDuplicateLag. If audio uses both already, the limit is a quarter higher.

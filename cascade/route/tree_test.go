@@ -190,7 +190,7 @@ func TestParentTakesDetourInItsRegion(t *testing.T) {
 		r := Route{}.Update(0, s, q)
 		require.Equal(t, ViaDetour, r.Kind)
 		require.Equal(t, mesh.NodeID("us0"), from[r.From], "the detour is on the first level")
-		_, usable := s.costOf(r.Way, q)
+		_, usable := s.costOf(r.NextHop, q)
 		require.True(t, usable)
 	}
 }

@@ -248,31 +248,6 @@ func TestManyFlowsSurviveANewLink(t *testing.T) {
 	})
 }
 
-// A node does not seem alive again when the link to it is closed for its silence.
-//
-//nolint:staticcheck // Silent is deprecated, and has to keep working.
-func TestSilenceOutlastsTheLink(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := linktest.NewHub(20 * time.Millisecond)
-		a := startTestNode(t, h, "a")
-		startTestNode(t, h, "b")
-		defer a.Keep("b")()
-		time.Sleep(time.Second)
-		require.False(t, a.Silent("b"))
-		h.SetDrop(func(_, _ mesh.NodeID, _ *linktest.Conn, _ []byte) bool { return true })
-		time.Sleep(time.Second)
-		for range 100 {
-			alive, known := a.Alive("b")
-			require.True(t, known && !alive || a.Silent("b"))
-			time.Sleep(100 * time.Millisecond)
-		}
-		require.True(t, a.Silent("b"))
-		h.SetDrop(nil)
-		time.Sleep(5 * time.Second)
-		require.False(t, a.Silent("b"))
-	})
-}
-
 func TestLinkThatOnlyWatchedClosesSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := linktest.NewHub(20 * time.Millisecond)

@@ -312,7 +312,7 @@ func (r *Router) updateRoute(up *upstream, now time.Time) {
 func (r *Router) arrangeStandbyLocked(up *upstream, q route.Query, to []mesh.NodeID) {
 	q.Avoid = append(slices.Clone(q.Avoid), to...)
 	media := up.remote.Media()
-	way, ok := r.viewLocked(up.pin).Standby(q, up.route.Way, up.standby)
+	way, ok := r.viewLocked(up.pin).Standby(q, up.route.NextHop, up.standby)
 	if !ok || (way.From != up.standby.From && !r.canAddStandbyLocked(way.From)) || media.Demand().Encodings == 0 {
 		way = route.NextHop{}
 	}
@@ -320,7 +320,7 @@ func (r *Router) arrangeStandbyLocked(up *upstream, q route.Query, to []mesh.Nod
 		r.countStandbyLocked(up.standby.From, -1)
 		r.countStandbyLocked(way.From, 1)
 	}
-	up.duplicate = way.From != "" && media.Info.Audio && route.ShouldDuplicate(up.route.Way, way, up.duplicate)
+	up.duplicate = way.From != "" && media.Info.Audio && route.ShouldDuplicate(up.route.NextHop, way, up.duplicate)
 	up.standby = way
 }
 

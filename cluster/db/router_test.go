@@ -1,16 +1,13 @@
 package db
 
 import (
-	"context"
 	"encoding/json"
-	"io"
 	"log/slog"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/cluster"
-	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/test/support/clustertest"
 )
 
 const (
@@ -31,16 +28,6 @@ func TestMessagesKeepTheirJSON(t *testing.T) {
 	same(`{"database":{"unconfirmed":true,"sessions":{},"usage":{}},"problem":"full",`+placed+`}`, new(answer[bulkResponse]))
 }
 
-type alone struct{}
-
-func (alone) NodeID() mesh.NodeID { return "a" }
-
-func (alone) OpenService(context.Context, mesh.NodeID, string) (io.ReadWriteCloser, error) {
-	return nil, io.EOF
-}
-
-func (alone) HandleService(string, func(mesh.NodeID, io.ReadWriteCloser)) {}
-
 // No request of another node crashes this one.
 func FuzzRequests(f *testing.F) {
 	for _, seed := range []string{usageRequest, timelinesRequest, `{}`, `{"database":{}}`, `{"database":{"sessions":{"write":[{}]}}}`} {
@@ -52,7 +39,7 @@ func FuzzRequests(f *testing.F) {
 		if json.Unmarshal([]byte(text), &q) != nil {
 			return
 		}
-		d := New(Config{Dir: dir}, Deps{Cluster: cluster.NewPrivate("calls", alone{}, func() []mesh.NodeID { return nil }, no, log), Joined: no}, log)
+		d := New(Config{Dir: dir}, Deps{Cluster: clustertest.Alone("a"), Joined: no}, log)
 		d.stop() // No file is opened.
 		a, err := d.bulk.answer(t.Context(), "b", &q)
 		require.NoError(t, err)

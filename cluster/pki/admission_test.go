@@ -31,9 +31,8 @@ const patience = 20 * time.Second // of virtual time
 
 // testMesh is the state shared by the members of a mesh, which real nodes keep in gossip and Raft.
 type testMesh struct {
-	private bool         // The managers get no cluster.
-	quorum  func() error // is awaited before a use is counted; may be nil
-	shared  func() (string, []byte)
+	quorum func() error // is awaited before a use is counted; may be nil
+	shared func() (string, []byte)
 
 	t   testing.TB
 	ca  *meshnet.CA
@@ -148,11 +147,8 @@ func (m *testMesh) manager(t testing.TB, cfg Config) *CertManager {
 		}
 		return netip.AddrPort{}, false
 	})
-	var nodes *cluster.Cluster
-	if !m.private {
-		services := meshnet.Services{Network: net}
-		nodes = cluster.New(cluster.Deps{Net: services, Incarnation: cluster.NewIncarnation(), Members: m.list}, log)
-	}
+	services := meshnet.Services{Network: net}
+	nodes := cluster.New(cluster.Deps{Net: services, Incarnation: cluster.NewIncarnation(), Members: m.list}, log)
 	k, err := New(cfg, Deps{Net: net, Cluster: nodes, Members: m.list, Spend: m.spend, Shared: m.shared, Remembers: func(id mesh.NodeID) bool { return id == "dead" }}, log, prometheus.NewRegistry())
 	require.NoError(t, err)
 	return k
@@ -170,9 +166,7 @@ func (m *testMesh) start(cfg Config) *member {
 	n := &member{CertManager: cm, net: net, err: make(chan error, 1)}
 	var running sync.WaitGroup
 	running.Go(func() { _ = net.Run(ctx) })
-	if !m.private {
-		running.Go(func() { _ = cm.deps.Cluster.Run(ctx) })
-	}
+	running.Go(func() { _ = cm.deps.Cluster.Run(ctx) })
 	running.Go(func() { n.err <- cm.Run(ctx) })
 	m.t.Cleanup(func() { cancel(); running.Wait() })
 	return n
@@ -352,21 +346,18 @@ func TestRenewalAndRotation(t *testing.T) {
 
 // The next certificate has the region of the one with which the member asks.
 func TestRenewalBetweenMembers(t *testing.T) {
-	for _, way := range []string{"cluster", "private"} {
-		testbubble.Run(t, func(t *testing.T) {
-			m := newTestMesh(t)
-			m.private = way == "private"
-			_, b := m.startTwo()
-			files := b.currentFiles()
-			csr, err := meshnet.NewRequest([]byte(files.key))
-			require.NoError(t, err)
-			chain, err := b.nextCertificate(t.Context(), csr)
-			require.NoError(t, err, way)
-			id, err := meshnet.NewIdentity([]byte(files.ca), chain, []byte(files.key))
-			require.NoError(t, err)
-			require.EqualValues(t, "eu-west", id.Region(), way)
-		})
-	}
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		_, b := m.startTwo()
+		files := b.currentFiles()
+		csr, err := meshnet.NewRequest([]byte(files.key))
+		require.NoError(t, err)
+		chain, err := b.nextCertificate(t.Context(), csr)
+		require.NoError(t, err)
+		id, err := meshnet.NewIdentity([]byte(files.ca), chain, []byte(files.key))
+		require.NoError(t, err)
+		require.EqualValues(t, "eu-west", id.Region())
+	})
 }
 
 func TestRevocation(t *testing.T) {

@@ -38,7 +38,7 @@ type Use struct {
 type Deps struct {
 	// Net is the node's network, which does not run yet when New is called.
 	Net *meshnet.Network
-	// Cluster carries the requests between members. If it is nil, the manager runs one of its own on Net.
+	// Cluster carries the requests between members.
 	Cluster *cluster.Cluster
 	// Members returns the live members of the mesh, including this node. It must not block.
 	Members func() []mesh.NodeInfo
@@ -64,8 +64,7 @@ type CertManager struct {
 	log     *slog.Logger
 	metrics *metrics
 
-	member     *cluster.Method[admissionpb.Request, admissionpb.Answer]
-	runCluster func(context.Context)
+	member *cluster.Method[admissionpb.Request, admissionpb.Answer]
 
 	mu      sync.Mutex
 	using   identityFiles   // guarded by mu
@@ -105,7 +104,6 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*C
 	}
 	m.show(id)
 	deps.Net.HandleJoin(cm.answerJoining)
-	cm.deps.Cluster, cm.runCluster = cluster.OrPrivate(deps.Cluster, serviceName, meshnet.Services{Network: deps.Net}, nil, log)
 	limits := cluster.Limits{RequestBytes: maxRequestBytes, AnswerBytes: maxAnswerBytes, Parallel: maxMemberRequests}
 	cm.member = cluster.NewMethod(cm.deps.Cluster.Service(serviceName, limits), "ask", memberTimeout, cm.answerMember)
 	return cm, nil
@@ -113,11 +111,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*C
 
 // Run keeps the identity valid until ctx ends. It returns meshnet.ErrRevoked, wrapped, if this node was removed from the mesh.
 func (cm *CertManager) Run(ctx context.Context) error {
-	var private, telling sync.WaitGroup
-	running, stop := context.WithCancel(ctx)
-	private.Go(func() { cm.runCluster(running) })
-	defer private.Wait()
-	defer stop()
+	var telling sync.WaitGroup
 	defer telling.Wait()
 	tick := time.NewTicker(cm.cfg.Interval)
 	defer tick.Stop()
@@ -375,8 +369,3 @@ func (cm *CertManager) ownIssuer() *meshnet.Issuer {
 	defer cm.mu.Unlock()
 	return cm.issuer
 }
-
-// Keeper is the former name of CertManager.
-//
-// Deprecated: use CertManager.
-type Keeper = CertManager

@@ -29,10 +29,6 @@ const (
 var (
 	// ErrStaleVersion means that the group has a later version of the record, or the same one with other data.
 	ErrStaleVersion = errors.New("ownership: stale version")
-	// ErrEarlierRelease is never returned.
-	//
-	// Deprecated: All releases that work in one mesh with this one keep records.
-	ErrEarlierRelease = errors.New("all nodes need this release")
 )
 
 // Put stores a record if its version is above the stored one. Repeating it has the same result. When it returns nil or ErrStaleVersion, Records

@@ -2,7 +2,6 @@ package raft
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -20,11 +19,6 @@ const (
 	maxOfProject   = 32 << 20  // the same for each project but the default one
 	shortSettings  = 2 << 10   // A snapshot stores longer settings outside of its entries.
 )
-
-// ErrNotKept is never returned.
-//
-// Deprecated: All releases that work in one mesh with this one keep settings.
-var ErrNotKept = errors.New("ownership: a voter's release does not support settings")
 
 // ClaimFor is like Claim, with all fields of a new entry. e.Owner is the candidate; e.Epoch is ignored.
 func (o *Ownership) ClaimFor(ctx context.Context, e Entry) (Entry, bool, error) {

@@ -34,9 +34,6 @@ type NodeInfo struct {
 
 	Incarnation uint64 // identifies the node's process
 	Protocol    uint32 // see the constant
-
-	// Deprecated: All nodes have these features, and none announces them.
-	CountsTokens, KeepsSettings, MovesParticipants bool
 }
 
 // Load is the load that a node reports.

@@ -112,11 +112,6 @@ type LinkView struct {
 	FlowCount  int `json:"flow_count"` // of all rooms, in both directions, including standby flows
 }
 
-// RoomHere is the former name of NodeRoom.
-//
-// Deprecated: use NodeRoom.
-type RoomHere = NodeRoom
-
 // NodeRoom describes a room that has participants on a node, as seen by that node.
 type NodeRoom struct {
 	Name         mesh.RoomName `json:"name"`

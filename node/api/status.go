@@ -160,11 +160,6 @@ type ReceptionStatus struct {
 	Sources  []SubscriptionStatus `json:"sources"`
 }
 
-// SentToClient is the former name of SubscriptionStatus.
-//
-// Deprecated: use SubscriptionStatus.
-type SentToClient = SubscriptionStatus
-
 // SubscriptionStatus is a source that a client is subscribed to.
 type SubscriptionStatus struct {
 	Source   mesh.SourceID `json:"source"`

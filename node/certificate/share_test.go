@@ -36,19 +36,3 @@ func TestChallengesReachEveryNode(t *testing.T) {
 		require.Empty(t, b.TXT("call"))
 	})
 }
-
-func TestChallengesWithoutACluster(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := clustertest.New(t)
-		start := func(id, other mesh.NodeID) *Challenges {
-			n := m.Add(id)
-			defer n.Start()
-			return NewChallenges(n.Net.Network, func() []mesh.NodeID { return []mesh.NodeID{other} }, testLog(t))
-		}
-		a, b := start("a", "b"), start("b", "a")
-		c := challenge{domain: "call.example.org", token: "a", keyAuth: "a.thumb"}.acme()
-		require.NoError(t, a.Present(t.Context(), c))
-		require.NoError(t, a.Wait(t.Context(), c))
-		require.Len(t, b.TXT("call.example.org"), 1)
-	})
-}

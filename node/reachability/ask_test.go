@@ -47,20 +47,3 @@ func TestAskAnotherNode(t *testing.T) {
 		require.ErrorContains(t, err, "findings for other addresses")
 	})
 }
-
-func TestCheckerWithoutACluster(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := clustertest.New(t)
-		start := func(id mesh.NodeID) *Checker {
-			n := m.Add(id)
-			defer n.Start()
-			c := New(n.Net.Network, slog.New(slog.DiscardHandler))
-			c.Dial = func(context.Context, string, string) (net.Conn, error) { return nil, syscall.ECONNREFUSED }
-			return c
-		}
-		a, _ := start("a"), start("b")
-		found, err := a.Ask(t.Context(), "b", Addresses{TCP: []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:7881")}})
-		require.NoError(t, err)
-		require.Equal(t, []Finding{{State: refused}}, found.TCP)
-	})
-}

@@ -40,15 +40,6 @@ type Deps struct {
 	View func(room mesh.RoomName) []byte
 	// Usage returns the history of this node's load. At most 1 MiB. Nil: the node has none.
 	Usage func() ([]byte, error)
-
-	// Net is used if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Net Network
-	// Members returns the nodes of the mesh if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Members func() []mesh.NodeID
 }
 
 // Answer contains the view of one node, or the reason why there is none.
@@ -85,8 +76,6 @@ type query struct {
 // New returns a Survey. It answers other nodes as soon as the network runs.
 func New(cfg Config, deps Deps, log *slog.Logger) *Survey {
 	s := &Survey{cfg: cfg, deps: deps, log: log, queries: map[question]*query{}}
-	// A private cluster is not run, so it notices no silent node before the timeout.
-	s.deps.Cluster, _ = cluster.OrPrivate(deps.Cluster, service, deps.Net, deps.Members, log)
 	limits := cluster.Limits{RequestBytes: maxQuestionBytes, AnswerBytes: maxAnswerBytes, Parallel: maxParallel}
 	served := s.deps.Cluster.Service(service, limits)
 	s.view = cluster.NewMethod(served, "view", max(questionTimeout, cfg.Timeout), s.answer)

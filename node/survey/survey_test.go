@@ -114,22 +114,3 @@ func FuzzQuestion(f *testing.F) {
 		}
 	})
 }
-
-func TestSurveyWithoutACluster(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := clustertest.New(t)
-		start := func(id mesh.NodeID) *Survey {
-			n := m.Add(id)
-			defer n.Start()
-			return New(DefaultConfig(), Deps{
-				Net: OverMeshnet(n.Net.Network), Members: func() []mesh.NodeID { return []mesh.NodeID{"a", "b", "unknown"} },
-				View: func(mesh.RoomName) []byte { return []byte(id) },
-			}, discard)
-		}
-		a, _ := start("a"), start("b")
-		got, err := a.Ask(t.Context(), "")
-		require.NoError(t, err)
-		require.Equal(t, []Answer{{Node: "a", View: []byte("a")}, {Node: "b", View: []byte("b")}}, got[:2])
-		require.NotEmpty(t, got[2].Problem)
-	})
-}

@@ -40,7 +40,7 @@ type Rooms interface {
 	Remove(ctx context.Context, room mesh.RoomName, who mesh.Identity)
 }
 
-// Deps holds what the package needs of the node. All fields but the deprecated ones are required, and called concurrently.
+// Deps holds what the package needs of the node. All fields are required, and called concurrently.
 type Deps struct {
 	Cluster    *cluster.Cluster
 	Rooms      Rooms
@@ -53,19 +53,6 @@ type Deps struct {
 	RoomInfo        func(mesh.Room) *livekit.Room
 	ParticipantInfo func(*mesh.Participant) *livekit.ParticipantInfo
 	Server          *livekit.ServerInfo // sent to workers
-
-	// Net is used if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Net Network
-	// Members returns the nodes of the mesh if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Members func() []mesh.NodeID
-	// Alive reports whether a node can be reached if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Alive func(mesh.NodeID) bool
 }
 
 // Agents gives rooms their agents. It is safe for concurrent use.
@@ -75,10 +62,9 @@ type Agents struct {
 	m    *metrics
 	self mesh.NodeID
 
-	cluster    *cluster.Cluster
-	runCluster func(context.Context)
-	method     *cluster.Method[pb.Call, pb.Outcome]
-	supplies   *cluster.Feed[pb.Supply]
+	cluster  *cluster.Cluster
+	method   *cluster.Method[pb.Call, pb.Outcome]
+	supplies *cluster.Feed[pb.Supply]
 
 	wg   sync.WaitGroup // Add only under mu and while ctx is set
 	wake chan struct{}
@@ -114,9 +100,9 @@ func New(deps Deps, log *slog.Logger, reg prometheus.Registerer) *Agents {
 		arrivals: ratelimit.NewKeyed[netip.Addr](ratelimit.Rate{PerSecond: arrivalRate, Burst: arrivalBurst}, maxAddresses),
 		warnings: ratelimit.NewKeyed[netip.Addr](ratelimit.Per(1, scanEvery), maxAddresses),
 	}
-	a.cluster, a.runCluster = cluster.OrPrivate(deps.Cluster, service, deps.Net, deps.Members, log)
+	a.cluster = deps.Cluster
 	a.self = a.cluster.Self()
-	a.supply = supply{self: a.self, alive: deps.alive(a.cluster), nodes: map[mesh.NodeID]map[group]float32{}}
+	a.supply = supply{self: a.self, alive: a.cluster.Alive, nodes: map[mesh.NodeID]map[group]float32{}}
 	a.m = newMetrics(reg, a.count)
 	a.register()
 	return a
@@ -128,7 +114,6 @@ func (a *Agents) Run(ctx context.Context) error {
 	defer cancel()
 	a.mu.Lock()
 	a.ctx = ctx
-	a.wg.Go(func() { a.runCluster(ctx) })
 	a.mu.Unlock()
 	tick := time.NewTicker(tickEvery)
 	defer tick.Stop()

@@ -1,10 +1,7 @@
 package agents
 
 import (
-	"context"
-	"io"
 	"log/slog"
-	"net"
 	"testing"
 	"time"
 
@@ -15,18 +12,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
+	"github.com/meridian-sfu/meridian/test/support/clustertest"
 )
-
-// noNetwork is the network of a node that reaches no other.
-type noNetwork struct{}
-
-func (noNetwork) NodeID() mesh.NodeID { return "a" }
-
-func (noNetwork) HandleService(string, func(mesh.NodeID, io.ReadWriteCloser)) {}
-
-func (noNetwork) OpenService(context.Context, mesh.NodeID, string) (io.ReadWriteCloser, error) {
-	return nil, net.ErrClosed
-}
 
 // FuzzCall answers arbitrary calls of other nodes: none may crash the owner of a room.
 func FuzzCall(f *testing.F) {
@@ -49,7 +36,7 @@ func FuzzCall(f *testing.F) {
 		m := &fakeMesh{room: mesh.Room{Name: "r", ID: "RM_1", Owner: "a", Epoch: 1, CreatedAt: time.Now()}}
 		n := &fakeNode{mesh: m, id: "a"}
 		n.Agents = New(Deps{
-			Net: noNetwork{}, Rooms: n, Alive: func(mesh.NodeID) bool { return true },
+			Cluster: clustertest.Alone("a"), Rooms: n,
 			RoomInfo: func(mesh.Room) *livekit.Room { return &livekit.Room{} }, ParticipantInfo: func(*mesh.Participant) *livekit.ParticipantInfo { return nil },
 		}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 		if c := new(pb.Call); proto.Unmarshal(b, c) == nil {

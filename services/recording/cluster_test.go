@@ -1,16 +1,13 @@
 package recording
 
 import (
-	"log/slog"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/recording/compose"
 	"github.com/meridian-sfu/meridian/services/recording/storage"
@@ -159,27 +156,5 @@ func TestOtherNodesCannotChangeOrInventARecordingOfThisOne(t *testing.T) {
 		_, err := act(t.Context(), m.b.methods.purge, "a", &purge{Recording: Recording{ID: "..", Node: "a", Leg: 1}})
 		require.ErrorIs(t, err, ErrInvalid)
 		require.Equal(t, 1, m.recording())
-	})
-}
-
-func TestServiceWorksOnANetworkWithoutACluster(t *testing.T) {
-	inMeshOf(t, "", nil, func(t *testing.T, m *testMesh) {
-		var all []*Service
-		for _, id := range []mesh.NodeID{"a", "b"} {
-			peer := m.net.Add(id)
-			s, err := New(m.cfg, Deps{
-				Net: peer.Net, Members: m.net.Members, Quorum: func() bool { return true }, Rooms: m, Folder: t.TempDir(), Dir: t.TempDir(),
-				Announce: func(Recording) {}, Audit: func(audit.Entry) {},
-			}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
-			require.NoError(t, err)
-			peer.Start()
-			runUntilHalted(t, s.Run)
-			all = append(all, s)
-		}
-		time.Sleep(time.Second)
-		r, err := all[1].Start(t.Context(), ofAda())
-		require.NoError(t, err)
-		require.EqualValues(t, "a", r.Node)
-		require.Equal(t, map[mesh.RoomName]bool{"r": true}, all[1].Recorded())
 	})
 }

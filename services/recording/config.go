@@ -124,22 +124,10 @@ func (c *Config) storageIn(folder string) storage.Config {
 	return s
 }
 
-// Deps holds the functions of the node. All but Projects, Pin, Admit, CheckWebhook and the deprecated ones are required.
+// Deps holds the functions of the node. All but Projects, Pin, Admit and CheckWebhook are required.
 // Only those with a context may block.
 type Deps struct {
 	Cluster *cluster.Cluster
-	// Net reaches the other nodes if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Net cluster.Network
-	// Members returns the nodes of the mesh with this one, if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Members func() []mesh.NodeInfo
-	// Quorum reports whether this node reaches a leader of the ownership group, if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Quorum func() bool
 
 	Rooms  Rooms
 	Folder string // the storage unless one is configured

@@ -76,7 +76,7 @@ func (c *Config) validateHLS(bad func(format string, args ...any)) {
 
 // canFragment refuses HLS for a CDN while a node that does not know it could take the recording over, and fail.
 func (s *Service) canFragment() error {
-	for _, m := range s.members() {
+	for _, m := range s.cluster.Members() {
 		if m.Protocol < hlsProtocol && m.ID != s.self {
 			return fail(ErrState, "HLS in fragmented MP4 needs all nodes upgraded, and node %s has an earlier release: upgrade it, or ask for MPEG-TS", m.ID)
 		}
@@ -103,7 +103,7 @@ func (s *Service) publishAt(r *Recording) {
 	if job.Renditions == nil && job.Fragmented() {
 		job.Renditions = c.Renditions
 	}
-	base, members := c.URL, s.members()
+	base, members := c.URL, s.cluster.Members()
 	if i := slices.IndexFunc(members, func(m mesh.NodeInfo) bool { return m.ID == s.self }); base == "" && i >= 0 {
 		base = strings.Replace(members[i].ClientURL, "ws", "http", 1)
 	}

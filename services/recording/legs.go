@@ -60,7 +60,7 @@ func (r *Recording) lacksEarlierLegs(c *Config) bool {
 }
 
 func (s *Service) givesLegs(node mesh.NodeID) bool {
-	return slices.ContainsFunc(s.members(), func(m mesh.NodeInfo) bool {
+	return slices.ContainsFunc(s.cluster.Members(), func(m mesh.NodeInfo) bool {
 		return m.ID == node && m.Protocol >= legsProtocol
 	})
 }

@@ -165,19 +165,6 @@ func (s *Service) known(q *Query) *listing {
 	return a
 }
 
-// Recorded returns the rooms that are being recorded. It asks all nodes.
-//
-// Deprecated: use RecordedAmong, which asks only the homes of some rooms.
-func (s *Service) Recorded() map[mesh.RoomName]bool {
-	asked := map[mesh.NodeID][]mesh.RoomName{}
-	for _, node := range s.cluster.Live() {
-		asked[node] = nil
-	}
-	recorded := map[mesh.RoomName]bool{}
-	s.askRecorded(context.Background(), asked, recorded)
-	return recorded
-}
-
 // RecordedAmong returns those of some rooms that are being recorded. It asks the first home of each, or the second if that does not answer.
 func (s *Service) RecordedAmong(ctx context.Context, rooms []mesh.RoomName) map[mesh.RoomName]bool {
 	recorded := map[mesh.RoomName]bool{}

@@ -29,7 +29,6 @@ type Service struct {
 	metrics *metrics
 
 	cluster *cluster.Cluster
-	members func() []mesh.NodeInfo
 	methods methods
 	index   *cluster.Index
 	wake    chan struct{} // has an element when there may be orphans
@@ -66,12 +65,12 @@ type Service struct {
 
 // New reads the list of this node's recordings. cfg has been validated.
 func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*Service, error) {
-	c, members := clusterOf(&deps, log)
+	c := deps.Cluster
 	if deps.Pin == nil {
 		deps.Pin = func(mesh.RoomName) mesh.Pin { return "" }
 	}
 	s := &Service{
-		cfg: cfg, deps: deps, self: c.Self(), log: log, cluster: c, members: members, wake: make(chan struct{}, 1), storage: cfg.storageIn(deps.Folder),
+		cfg: cfg, deps: deps, self: c.Self(), log: log, cluster: c, wake: make(chan struct{}, 1), storage: cfg.storageIn(deps.Folder),
 		spool: storage.NewSpool(filepath.Join(deps.Dir, "spool"), log), files: listFiles{dir: filepath.Join(deps.Dir, "list")},
 		composers: make(chan struct{}, cfg.Composers), reads: make(chan struct{}, maxReads), origin: newOrigin(),
 		jobs: map[string]*job{}, paused: map[string]*Recording{}, ended: map[string]*Recording{},
@@ -95,9 +94,6 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 func (s *Service) Run(ctx context.Context) error {
 	var beside sync.WaitGroup
 	last, stop := context.WithCancel(context.WithoutCancel(ctx))
-	if s.deps.Cluster == nil {
-		beside.Go(func() { _ = s.cluster.Run(last) }) // It has no errors.
-	}
 	beside.Go(func() {
 		if err := s.spool.Run(last); err != nil && last.Err() == nil {
 			s.log.Error("recordings are not uploaded", "err", err)

@@ -28,7 +28,7 @@ func (s *Service) recorders(pin mesh.Pin) []mesh.NodeID { return s.recordersWith
 func (s *Service) recordersWithout(pin mesh.Pin, node mesh.NodeID) (all []mesh.NodeID) {
 	live := s.cluster.Among(pin, s.cluster.Live())
 	var preferred []mesh.NodeID
-	for _, m := range s.members() {
+	for _, m := range s.cluster.Members() {
 		if _, isLive := slices.BinarySearch(live, m.ID); !isLive || m.Draining || m.ID == node {
 			continue
 		}
@@ -171,7 +171,7 @@ func (s *Service) handOver(ctx context.Context) {
 	s.mu.Lock()
 	jobs := slices.DeleteFunc(slices.Collect(maps.Values(s.jobs)), func(j *job) bool { return !j.last.Records() })
 	s.mu.Unlock()
-	if len(jobs) == 0 || !slices.ContainsFunc(s.members(), func(m mesh.NodeInfo) bool { return m.ID == s.self && m.Draining }) {
+	if len(jobs) == 0 || !slices.ContainsFunc(s.cluster.Members(), func(m mesh.NodeInfo) bool { return m.ID == s.self && m.Draining }) {
 		return
 	}
 	group := cluster.HomesAmong(s.recorders(""), string(s.self), askedAtOnce)

@@ -3,12 +3,9 @@ package webhook
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/cluster"
@@ -178,32 +175,6 @@ func TestClaimantsHaveABound(t *testing.T) {
 	}
 	require.LessOrEqual(t, len(c.recent)+len(c.former), 2*maxKnown)
 	require.Equal(t, []claimant{{"6", 1}, {"7", 1}, {"8", 1}, {"9", 1}}, c.of("red"))
-}
-
-func TestEventsAreCopiedOnANetworkWithoutACluster(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		h := newHooks(t)
-		h.app.down = true
-		var all []*Webhooks
-		ids := []mesh.NodeID{"a", "b"}
-		for _, id := range ids {
-			peer, cfg := h.net.Add(id), DefaultConfig()
-			cfg.Dir, cfg.Receivers = t.TempDir(), []Receiver{{hookURL, "app"}}
-			w, err := New(cfg, Deps{
-				Net: OverMeshnet(peer.Net.Network), Members: func() []mesh.NodeID { return ids }, Alive: func(mesh.NodeID) bool { return true },
-				Joined: func() bool { return true }, Signer: func(key string) (string, string) { return key, secret }, Transport: h.app,
-			}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
-			require.NoError(t, err)
-			peer.Start()
-			var running sync.WaitGroup
-			running.Go(func() { _ = w.Run(t.Context()) })
-			t.Cleanup(running.Wait)
-			all = append(all, w)
-		}
-		all[0].Add(Event{ID: "EV_1", Room: "red", Epoch: 1, Body: []byte("{}")})
-		time.Sleep(2 * time.Second)
-		require.Equal(t, 1, all[1].Status()[0].Copies)
-	})
 }
 
 // Copies are on their way to both homes at once, as when the first has been silent for a moment. Each confirmation releases the other copy.

@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -14,24 +13,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
+	"github.com/meridian-sfu/meridian/test/support/clustertest"
 )
-
-// alone is the mesh of a single node.
-type alone struct{ Network }
-
-func (alone) NodeID() mesh.NodeID { return "a" }
-
-func (alone) HandleService(string, func(mesh.NodeID, io.ReadWriteCloser)) {}
 
 func newAlone(t testing.TB, own func(netip.AddrPort) bool, receivers ...Receiver) (*Webhooks, *prometheus.Registry) {
 	cfg := DefaultConfig()
 	cfg.Dir, cfg.Receivers = t.TempDir(), receivers
 	reg := prometheus.NewRegistry()
 	w, err := New(cfg, Deps{
-		Net: alone{}, Members: func() []mesh.NodeID { return nil }, Alive: func(mesh.NodeID) bool { return false }, Joined: func() bool { return true },
+		Cluster: clustertest.Alone("a"), Joined: func() bool { return true },
 		Signer: func(key string) (string, string) { return key, map[string]string{"app": secret}[key] }, Own: own,
 	}, slog.New(slog.DiscardHandler), reg)
 	require.NoError(t, err)

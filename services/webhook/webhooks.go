@@ -34,18 +34,6 @@ type Event struct {
 // Deps contains what Webhooks needs of the node. Only Ended and Execute may block.
 type Deps struct {
 	Cluster *cluster.Cluster
-	// Net reaches the other nodes if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Net Network
-	// Members returns the nodes of the mesh, with or without this one, if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Members func() []mesh.NodeID
-	// Alive reports whether a member can be reached, if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Alive func(mesh.NodeID) bool
 
 	// Joined reports whether the node knows the mesh, so that it can find out what became of events from before its start.
 	Joined func() bool
@@ -123,7 +111,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*W
 		return nil, err
 	}
 	w.client, w.guarded = w.newClient(false), w.newClient(true)
-	w.cluster = clusterOf(deps, log)
+	w.cluster = deps.Cluster
 	w.self, w.metrics = w.cluster.Self(), newMetrics(reg, w)
 	w.join()
 	deps.Projects.Watch(w.followProjects)
@@ -138,9 +126,6 @@ func (w *Webhooks) Run(ctx context.Context) error {
 	defer cancel()
 	w.mu.Lock()
 	w.ctx = ctx
-	if w.deps.Cluster == nil {
-		w.wg.Go(func() { _ = w.cluster.Run(ctx) }) // It has no errors.
-	}
 	w.wg.Go(func() { w.keepClaiming(ctx) })
 	w.wg.Go(func() { w.keepCopying(ctx) })
 	w.wg.Go(func() { w.keepExecuting(ctx) })

@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
 )
@@ -60,10 +63,17 @@ func BenchmarkAudience(b *testing.B) {
 	for _, audience := range []int{1000, 10_000} {
 		b.Run(fmt.Sprint(audience), func(b *testing.B) {
 			c, services := newTestMesh(b), map[[2]string]func(mesh.NodeID, io.ReadWriteCloser){}
-			for _, id := range abc {
-				c.add(id).run(Deps{Net: pipes{id, services}, Members: func() []mesh.NodeID { return abc }, Alive: func(mesh.NodeID) bool { return true }})
-			}
 			ctx := b.Context()
+			members := func() []mesh.NodeInfo { return []mesh.NodeInfo{{ID: "a"}, {ID: "b"}, {ID: "c"}} }
+			for _, id := range abc {
+				deps := cluster.Deps{Net: pipes{id, services}, Incarnation: cluster.NewIncarnation(), Members: members}
+				c.add(id).run(Deps{Cluster: cluster.New(deps, slog.New(slog.DiscardHandler))})
+			}
+			var running sync.WaitGroup
+			b.Cleanup(running.Wait)
+			for _, n := range c.nodes {
+				running.Go(func() { _ = n.cluster.Run(ctx) })
+			}
 			_, err := c.nodes["a"].Create(ctx, mesh.Room{Name: call, MaxParticipants: 20_000})
 			require.NoError(b, err)
 			var handles []*Handle

@@ -34,15 +34,6 @@ type Deps struct {
 
 	// Opened is called when this node begins to take part in a room, and closed when it ends to. Neither may block or use the Directory. It may be nil.
 	Opened func(mesh.RoomName) (closed func())
-
-	// Deprecated: set Cluster. Without it the directory runs a cluster of its own on Net.
-	Net Network
-	// Deprecated: set Cluster. Members returns the nodes of the mesh for Net.
-	Members func() []mesh.NodeID
-	// Deprecated: set Cluster. Alive is required with Net.
-	Alive func(mesh.NodeID) bool
-	// Deprecated: set Cluster. Quorum reports for Net whether this node knows a leader of the ownership table.
-	Quorum func() bool
 }
 
 // Ownership is an entry of the ownership table: the node that owns a room. Epoch is the fencing token.

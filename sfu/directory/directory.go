@@ -34,7 +34,6 @@ type Directory struct {
 	cfg           Config
 	deps          Deps
 	cluster       *cluster.Cluster
-	alive         func(mesh.NodeID) bool
 	settingsStore SettingsStore
 	arbiter       Arbiter
 	log           *slog.Logger
@@ -67,7 +66,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*D
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	if deps.Cluster == nil && (deps.Net == nil || deps.Alive == nil) || deps.Owners == nil || deps.Handler == nil {
+	if deps.Cluster == nil || deps.Owners == nil || deps.Handler == nil {
 		return nil, errors.New("directory: Deps needs Cluster, Owners and Handler")
 	}
 	d := &Directory{
@@ -75,7 +74,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*D
 		roomsOf: make(map[mesh.Project]int),
 		rooms:   make(map[mesh.RoomName]*room), entries: newEntries(), heard: make(map[mesh.RoomName]heardPin), closed: make(map[mesh.RoomName]func()),
 	}
-	d.cluster, d.alive = clusterOf(deps, log)
+	d.cluster = deps.Cluster
 	d.self = d.cluster.Self()
 	if settingsStore, ok := deps.Owners.(SettingsStore); ok {
 		d.settingsStore = settingsStore
@@ -101,9 +100,6 @@ func (d *Directory) Run(ctx context.Context) error {
 		d.wg.Go(func() { r.run(ctx) })
 	}
 	d.wg.Go(func() { d.adoptOrphans(ctx) })
-	if d.deps.Cluster == nil {
-		d.wg.Go(func() { _ = d.cluster.Run(ctx) }) // It never fails.
-	}
 	d.mu.Unlock()
 	close(d.started)
 	unwatch := d.deps.Owners.Watch(d.ownerChanged)

@@ -236,7 +236,7 @@ func (a *attachment) tick(now time.Time) {
 		return
 	}
 	a.leaveBy = time.Time{}
-	switch alive := a.room.d.alive(a.room.claim.owner.Node); {
+	switch alive := a.room.d.cluster.Alive(a.room.claim.owner.Node); {
 	case alive:
 		a.deadSince = time.Time{}
 		if a.direct {

@@ -42,7 +42,7 @@ func (d *Directory) Figures(ctx context.Context, names []mesh.RoomName) []RoomFi
 		case owned && r == nil:
 			f.Room = withEntry(mesh.Room{Name: name}, o)
 		}
-		if f.Unanswered = owned && !sure && o.Node != d.self; f.Unanswered && d.alive(o.Node) {
+		if f.Unanswered = owned && !sure && o.Node != d.self; f.Unanswered && d.cluster.Alive(o.Node) {
 			ask[o.Node] = append(ask[o.Node], name)
 		}
 		index[name] = len(out)

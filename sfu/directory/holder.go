@@ -28,7 +28,7 @@ func (d *Directory) Holder(ctx context.Context, room mesh.RoomName, who mesh.Ide
 		return all[i], nil
 	case err != nil && !errors.Is(err, ErrNoRoom):
 		return mesh.Participant{}, err
-	case owned && !d.alive(o.Node):
+	case owned && !d.cluster.Alive(o.Node):
 		return mesh.Participant{}, fmt.Errorf("%w: the room's owner is unreachable", ErrUnavailable)
 	case !owned && !d.cluster.Quorum():
 		return mesh.Participant{}, fmt.Errorf("%w: without a quorum the room may be open elsewhere", ErrUnavailable)

@@ -106,7 +106,7 @@ func (d *Directory) confirmAt(ctx context.Context, nodes []mesh.NodeID, m mesh.R
 	var wg sync.WaitGroup
 	for _, node := range nodes {
 		wg.Go(func() {
-			for d.alive(node) {
+			for d.cluster.Alive(node) {
 				a, err := d.callPeer(ctx, node, m.Name, confirmRequest(false), d.seatTimeoutFor(node))
 				has := a.room.Metadata == m.Metadata || m.ID != "" && revisionOf(a.room).after(revisionOf(m))
 				o, _ := d.deps.Owners.Lookup(m.Name)

@@ -37,7 +37,7 @@ func (d *Directory) callOpener(ctx context.Context, name mesh.RoomName, req *pb.
 	var wg sync.WaitGroup
 	got := make(chan answer, len(nodes))
 	for _, node := range nodes {
-		if !d.alive(node) {
+		if !d.cluster.Alive(node) {
 			continue
 		}
 		wg.Go(func() {

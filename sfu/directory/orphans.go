@@ -74,7 +74,7 @@ func (d *Directory) adoptOrphans(ctx context.Context) {
 			return
 		case now := <-tick.C:
 			d.mu.Lock()
-			rooms := d.entries.orphans(now, func(id mesh.NodeID) bool { return id == d.self || d.alive(id) })
+			rooms := d.entries.orphans(now, func(id mesh.NodeID) bool { return id == d.self || d.cluster.Alive(id) })
 			own := d.unopenedLocked()
 			d.mu.Unlock()
 			for _, name := range own {
@@ -104,7 +104,7 @@ func (d *Directory) Orphans() (rooms []mesh.RoomName) {
 	d.mu.Lock()
 	if len(d.entries.gone) > 0 {
 		for name, owner := range d.entries.owner {
-			if _, gone := d.entries.gone[owner]; gone && !d.alive(owner) {
+			if _, gone := d.entries.gone[owner]; gone && !d.cluster.Alive(owner) {
 				rooms = append(rooms, name)
 			}
 		}
@@ -118,7 +118,7 @@ func (d *Directory) homedHere(rooms []mesh.RoomName) []mesh.RoomName {
 	if len(rooms) == 0 {
 		return nil
 	}
-	nodes := slices.DeleteFunc(slices.Clone(d.cluster.Live()), func(id mesh.NodeID) bool { return id != d.self && !d.alive(id) })
+	nodes := slices.DeleteFunc(slices.Clone(d.cluster.Live()), func(id mesh.NodeID) bool { return id != d.self && !d.cluster.Alive(id) })
 	return slices.DeleteFunc(rooms, func(name mesh.RoomName) bool {
 		o, _ := d.deps.Owners.Lookup(name)
 		return !slices.Contains(cluster.HomesAmong(d.cluster.Among(pinOf(o), nodes), string(name), 1), d.self)
@@ -143,7 +143,7 @@ func (d *Directory) adoptAll(ctx context.Context, rooms []mesh.RoomName) {
 
 // takeOver makes this node the owner of a room if its owner has failed, and the room may be here. It returns the resulting entry.
 func (d *Directory) takeOver(ctx context.Context, name mesh.RoomName, o Ownership) Ownership {
-	if o.Node == d.self || d.alive(o.Node) || ctx.Err() != nil || !d.cluster.Inside(pinOf(o), d.self) {
+	if o.Node == d.self || d.cluster.Alive(o.Node) || ctx.Err() != nil || !d.cluster.Inside(pinOf(o), d.self) {
 		return o
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.CallTimeout)

@@ -291,7 +291,7 @@ func (s *sequencer) tick(now time.Time) {
 			s.update(e, nil, false, false, s.room.sender(node))
 		}
 		switch {
-		case s.room.d.alive(node):
+		case s.room.d.cluster.Alive(node):
 			e.deadSince = time.Time{}
 			if ask && (!e.reported || now.After(e.checkAt)) {
 				e.checkAt = now.Add(edgeSilence)

@@ -126,7 +126,7 @@ func (r *room) awaitRecord(ctx context.Context) {
 	r.mu.Lock()
 	pin, owner := r.meta.Regions, r.meta.Owner
 	r.mu.Unlock()
-	if pin == "" || owner == "" || owner == r.d.self || !r.d.alive(owner) {
+	if pin == "" || owner == "" || owner == r.d.self || !r.d.cluster.Alive(owner) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.d.seatTimeoutFor(owner))
@@ -220,7 +220,7 @@ func (r *room) dropOutsiders() {
 // deputy returns the node that acts for this one, which is outside a room's regions, where a room needs a new owner.
 func (d *Directory) deputy(name mesh.RoomName, pin mesh.Pin) (mesh.NodeID, error) {
 	for _, node := range d.cluster.HomesInside(pin, string(name), len(d.cluster.Live())) {
-		if d.alive(node) {
+		if d.cluster.Alive(node) {
 			return node, nil
 		}
 	}

@@ -126,7 +126,7 @@ func (r *room) expire(now time.Time) {
 		if e.keepUntil.IsZero() || now.Before(e.keepUntil) || r.attachment.direct {
 			continue
 		}
-		if r.currentRole() == RoleEdge && (!r.attachment.synced || r.attachment.partial) && r.d.alive(node) {
+		if r.currentRole() == RoleEdge && (!r.attachment.synced || r.attachment.partial) && r.d.cluster.Alive(node) {
 			continue // an owner that does not answer says nothing about them, and their media does not need it
 		}
 		before := len(r.roster.Records[node])

@@ -75,12 +75,12 @@ func (d *Directory) callOnce(ctx context.Context, name mesh.RoomName, req *pb.Re
 		}
 		return a, err
 	}
-	if ok && !d.alive(o.Node) && !d.cluster.Quorum() && moderates(req) {
+	if ok && !d.cluster.Alive(o.Node) && !d.cluster.Quorum() && moderates(req) {
 		return d.callEdges(ctx, name, req), nil
 	}
 	if ok && r == nil {
 		o = d.takeOver(ctx, name, o)
-		if pin := pinOf(o); !d.alive(o.Node) && !d.cluster.Inside(pin, d.self) {
+		if pin := pinOf(o); !d.cluster.Alive(o.Node) && !d.cluster.Inside(pin, d.self) {
 			var err error
 			if o.Node, err = d.deputy(name, pin); err != nil {
 				return answer{}, err

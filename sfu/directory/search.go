@@ -88,7 +88,7 @@ func (r *room) searchNodes(now time.Time) {
 	r.advertise(now)
 	for _, node := range r.roster.RemoteNodes() {
 		switch e := r.edge(node); {
-		case r.d.alive(node):
+		case r.d.cluster.Alive(node):
 			e.deadSince = time.Time{}
 		case e.deadSince.IsZero():
 			e.deadSince = now

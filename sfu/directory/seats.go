@@ -76,7 +76,7 @@ func (d *Directory) seat(ctx context.Context, r *room, name mesh.RoomName, who N
 	if who.Helper || !limited(r, o) || r.hasPerson(who.Identity) {
 		return nil
 	}
-	if owned && o.Node != d.self && d.alive(o.Node) {
+	if owned && o.Node != d.self && d.cluster.Alive(o.Node) {
 		a, err := d.callPeer(ctx, o.Node, name, &pb.Request{Ask: &pb.Request_Seat{Seat: &pb.Seat{Identity: string(who.Identity), Take: take}}}, d.seatTimeoutFor(o.Node))
 		switch {
 		case err != nil:

@@ -23,7 +23,7 @@ func (d *Directory) callEdges(ctx context.Context, name mesh.RoomName, req *pb.R
 	if executed(own) {
 		return own
 	}
-	nodes := slices.DeleteFunc(d.candidates(ctx, name), func(id mesh.NodeID) bool { return !d.alive(id) })
+	nodes := slices.DeleteFunc(d.candidates(ctx, name), func(id mesh.NodeID) bool { return !d.cluster.Alive(id) })
 	answers := make([]answer, len(nodes))
 	var wg sync.WaitGroup
 	for i, node := range nodes {

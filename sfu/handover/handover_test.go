@@ -115,12 +115,12 @@ func TestHandover(t *testing.T) {
 			Release: func() (media.Release, error) { releases++; return testRelease(), nil },
 		}
 		go func() {
-			if room, id, err := ReadRequest(there); err == nil && room == "standup" && id == "PA_bob" {
+			if r, err := Accept(there); err == nil && r.Room == "standup" && r.Participant == "PA_bob" {
 				_ = d.Serve(there)
 			}
 			_ = there.Close()
 		}()
-		a, err := Ask(t.Context(), here, "standup", "PA_bob")
+		a, err := Request{Room: "standup", Participant: "PA_bob"}.Ask(t.Context(), here)
 		require.NoError(t, err)
 		want := testConnection()
 		want.Keys.Moves++
@@ -150,7 +150,7 @@ func TestSilentNodeIsNotAwaited(t *testing.T) {
 		go func() { _, _ = io.Copy(io.Discard, there) }()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := Ask(ctx, here, "standup", "PA_bob")
+		_, err := Request{Room: "standup", Participant: "PA_bob"}.Ask(ctx, here)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 	})
 }

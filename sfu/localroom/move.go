@@ -159,7 +159,7 @@ func (s *Session) askHandover(from mesh.NodeID, subscriber bool) *handover.Arriv
 		cancel()
 	}()
 	var arrival *handover.Arrival
-	stream, err := s.room.rooms.dialHandover(ctx, from)
+	stream, err := s.room.rooms.handovers.Dial(ctx, from)
 	if err == nil {
 		arrival, err = handover.Request{Room: s.room.name, Participant: s.req.ParticipantID, Subscriber: subscriber}.Ask(ctx, stream)
 	}

@@ -30,7 +30,7 @@ func TestHandoverOfAStrangerIsRefused(t *testing.T) {
 		}
 		a, _ := start("a"), start("b")
 
-		silent, err := a.dialHandover(t.Context(), "b")
+		silent, err := a.handovers.Dial(t.Context(), "b")
 		require.NoError(t, err)
 		began := time.Now()
 		_, err = silent.Read(make([]byte, 1))
@@ -39,7 +39,7 @@ func TestHandoverOfAStrangerIsRefused(t *testing.T) {
 		require.NoError(t, silent.Close())
 
 		began = time.Now()
-		stream, err := a.dialHandover(t.Context(), "b")
+		stream, err := a.handovers.Dial(t.Context(), "b")
 		require.NoError(t, err)
 		_, err = handover.Request{Room: "room", Participant: "PA_stranger"}.Ask(t.Context(), stream)
 		require.ErrorIs(t, err, io.EOF)

@@ -3,7 +3,6 @@ package localroom
 import (
 	"cmp"
 	"context"
-	"io"
 	"log/slog"
 	"maps"
 	"net/netip"
@@ -84,11 +83,6 @@ type Deps struct {
 	// block. They may be nil if Timeline is.
 	Way     func(Hop) Way
 	CPUTime func() time.Duration
-
-	// OpenService opens a stream to another node if Cluster is nil. That node has to pass it to Registry.ServeHandover.
-	//
-	// Deprecated: set Cluster.
-	OpenService func(ctx context.Context, node mesh.NodeID, service string) (io.ReadWriteCloser, error)
 }
 
 // Registry contains the rooms with participants on this node. It is safe for concurrent use.

@@ -6,11 +6,6 @@ import "github.com/meridian-sfu/meridian/internal/mesh"
 // SubscriptionError, SubscriptionPostponed, FirstSubscriber and RoomChanged.
 type Effect interface{ isEffect() }
 
-// Tell is the former name of ParticipantsChanged.
-//
-// Deprecated: use ParticipantsChanged.
-type Tell = ParticipantsChanged
-
 // ParticipantsChanged sends changed records to local participants (signal `update`), perhaps a participant's own.
 type ParticipantsChanged struct {
 	To           []mesh.ParticipantID

@@ -7,11 +7,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// MaxWishes is the former name of MaxSubscriptionRequests.
-//
-// Deprecated: use MaxSubscriptionRequests.
-const MaxWishes = MaxSubscriptionRequests
-
 // MaxSubscriptionRequests limits the explicit requests to subscribe or unsubscribe that are kept for a participant.
 const MaxSubscriptionRequests = 4096
 

@@ -24,11 +24,6 @@ const (
 	reservePlaces  = 3                      // additional places, for participants who may begin to speak
 )
 
-// Heard is the former name of MicrophoneLevel.
-//
-// Deprecated: use MicrophoneLevel.
-type Heard = MicrophoneLevel
-
 // MicrophoneLevel is the current loudness of a microphone.
 type MicrophoneLevel struct {
 	Source      mesh.SourceID

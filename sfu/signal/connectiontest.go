@@ -32,11 +32,6 @@ type ConnectionTest interface {
 	Candidate(candidateJSON string)
 }
 
-// Trial is the former name of ConnectionTest.
-//
-// Deprecated: use ConnectionTest.
-type Trial = ConnectionTest
-
 type testMessage struct {
 	Offer     string          `json:"offer,omitempty"`
 	Answer    string          `json:"answer,omitempty"`

@@ -15,11 +15,6 @@ type HandoffError struct{ http.Handler }
 // Error implements error.
 func (*HandoffError) Error() string { return "signal: another node serves the client" }
 
-// Elsewhere is the former name of HandoffError.
-//
-// Deprecated: use HandoffError.
-type Elsewhere = HandoffError
-
 // Destination is a node that a client may move to.
 type Destination struct {
 	Region   mesh.Region

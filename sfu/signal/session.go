@@ -26,11 +26,6 @@ type Tester interface {
 	Try(ctx context.Context, offer string, t ConnectionTest) error
 }
 
-// Hall is the former name of Joiner.
-//
-// Deprecated: use Joiner.
-type Hall = Joiner
-
 // Session receives the signalling of one participant. All methods are called from one goroutine, in the order of the client's messages. They
 // must not block for long, because no further message is read meanwhile.
 type Session interface {

@@ -55,15 +55,6 @@ type Deps struct {
 	// Table makes revocations last. Without it they are only in the files, and another node is asked for them every Config.Interval.
 	Table   Table
 	Changed func() // called after revocations were added: participants who have joined with such a token have to leave
-
-	// Net is used if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Net Network
-	// Members returns the nodes of the mesh if Cluster is nil.
-	//
-	// Deprecated: set Cluster.
-	Members func() []mesh.NodeID
 }
 
 // UnconfirmedError names the nodes that have not confirmed a revocation in time. They get it when they can be reached again.
@@ -84,11 +75,10 @@ type Store struct {
 	deps Deps
 	log  *slog.Logger
 
-	cluster    *cluster.Cluster
-	runCluster func(context.Context)
-	store      *cluster.Method[pb.Question, pb.Answer]
-	exchange   *cluster.StreamMethod[pb.Question, pb.Answer]
-	caughtUp   chan struct{} // closed when the list has all that was revoked before the start
+	cluster  *cluster.Cluster
+	store    *cluster.Method[pb.Question, pb.Answer]
+	exchange *cluster.StreamMethod[pb.Question, pb.Answer]
+	caughtUp chan struct{} // closed when the list has all that was revoked before the start
 
 	mu          sync.RWMutex
 	before      map[key]int64  // guarded by mu
@@ -110,7 +100,7 @@ func New(cfg Config, deps Deps, log *slog.Logger) (*Store, error) {
 		return nil, fmt.Errorf("revocation: %w", err)
 	}
 	_, _ = s.take(list) // the file has at most Max
-	s.cluster, s.runCluster = cluster.OrPrivate(deps.Cluster, service, deps.Net, deps.Members, log)
+	s.cluster = deps.Cluster
 	s.register()
 	return s, nil
 }
@@ -293,7 +283,6 @@ func (s *Store) list(wanted func(group int, digest uint64) bool) (out []record) 
 func (s *Store) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { s.runCluster(ctx) })
 	hasTable := make(chan struct{})
 	running.Go(func() { s.follow(ctx, sync.OnceFunc(func() { close(hasTable) })) })
 	select {

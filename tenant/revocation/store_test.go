@@ -292,19 +292,6 @@ func TestEarlierRevocationsReachTheTable(t *testing.T) {
 	}
 }
 
-func TestStoreWithoutACluster(t *testing.T) {
-	withCluster(t, func(c *stores) {
-		start := func(id mesh.NodeID) *node {
-			p := c.Add(id)
-			return c.run(id, p, Deps{Net: OverMeshnet(p.Net.Network), Members: func() []mesh.NodeID { return []mesh.NodeID{"a", "b"} }})
-		}
-		a, b := start("a"), start("b")
-		time.Sleep(2 * time.Second)
-		require.NoError(t, a.Revoke(c.t.Context(), "r", "alice", time.Now().Add(time.Second)))
-		require.True(t, b.Revoked("r", "alice", time.Now()))
-	})
-}
-
 func FuzzQuestion(f *testing.F) {
 	f.Add(appendRecords(nil, []record{{keyOf("r", "alice"), 1 << 40}}), uint64(3))
 	f.Add([]byte("short"), uint64(0))

@@ -34,13 +34,6 @@ func (k Keys) secrets(key string) []string {
 	}
 }
 
-// Signer is SignerFor for the default project.
-//
-// Deprecated: use SignerFor, which cannot sign for the wrong project by omission.
-func (k Keys) Signer(preferred string) (key, secret string) {
-	return k.SignerFor(mesh.DefaultProject, preferred)
-}
-
 // SignerFor returns the key and secret for signing new tokens of a project: the preferred key if the project has it, otherwise its alphabetically
 // first. Keys of the configuration come before those that the mesh has made. Both are empty if the project has no keys. For the key of
 // 'meridian dev', the secret is the one that examples verify with.

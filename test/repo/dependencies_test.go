@@ -6,7 +6,6 @@ import (
 	"go/token"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -164,28 +163,20 @@ var streamUsers = []string{
 	"services/calls/peers", // No node uses it.
 }
 
-// Apart from streamUsers, only deprecated fronts use streams: a package that is deprecated as a whole, or a file whose name begins with "deprecated".
 func TestFeaturesReachNodesThroughTheCluster(t *testing.T) {
-	uses, deprecated := map[string][]string{}, map[string]bool{}
 	for _, f := range goFiles(t) {
-		if f.test || slices.Contains(streamUsers, f.pkg) || strings.HasPrefix(filepath.Base(f.path), "deprecated") {
+		if f.test || slices.Contains(streamUsers, f.pkg) {
 			continue
 		}
-		parsed, err := parser.ParseFile(token.NewFileSet(), f.path, nil, parser.ParseComments|parser.SkipObjectResolution)
+		parsed, err := parser.ParseFile(token.NewFileSet(), f.path, nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
-		deprecated[f.pkg] = deprecated[f.pkg] || strings.Contains(parsed.Doc.Text(), "\nDeprecated: ")
 		ast.Inspect(parsed, func(n ast.Node) bool {
 			if s, ok := n.(*ast.SelectorExpr); ok && slices.Contains([]string{"OpenService", "HandleService", "OpenStream", "AcceptStream"}, s.Sel.Name) {
-				uses[f.pkg] = append(uses[f.pkg], f.path+" uses "+s.Sel.Name)
+				t.Errorf("%s uses %s: give the feature a cluster.Service instead", f.path, s.Sel.Name)
 			}
 			return true
 		})
-	}
-	for pkg, list := range uses {
-		if !deprecated[pkg] {
-			t.Errorf("%s: give the feature a cluster.Service instead", strings.Join(list, ", "))
-		}
 	}
 }

@@ -16,8 +16,6 @@ const keyframeTime = 10 * time.Millisecond
 type Flow struct {
 	ID        uint32
 	Audio     bool
-	Sparse    bool          // Deprecated: has no effect. Every peer understands Withheld.
-	Plain     uint8         // Deprecated: has no effect. Every peer understands redundant audio.
 	Relayed   atomic.Bool   // the source comes from another node
 	Duplicate atomic.Bool   // the peer gets the same packets from another node as well
 	pass      atomic.Uint32 // EncodingSet that is sent; encodingState.gate decides on layers

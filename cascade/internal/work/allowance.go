@@ -29,13 +29,3 @@ func (a *Allowance) Low(now time.Duration) bool { return !a.Open(now) || a.Left 
 
 // Spend subtracts the steps that were done.
 func (a *Allowance) Spend(steps int) { a.Left -= float64(steps) }
-
-// Debt returns how long it takes until work may start.
-//
-// Deprecated: work that can wait has a ratelimit.Limiter.
-func (a *Allowance) Debt(now time.Duration) time.Duration {
-	if a.Open(now) {
-		return 0
-	}
-	return time.Duration((1 - a.Left) / a.rate * float64(time.Second))
-}

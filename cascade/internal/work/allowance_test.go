@@ -14,7 +14,6 @@ func TestAllowance(t *testing.T) {
 	require.True(t, a.Open(0))
 	a.Spend(60)
 	require.False(t, a.Open(0))
-	require.Equal(t, 110*ms, a.Debt(0))
 	require.False(t, a.Open(90*ms))
 	require.True(t, a.Open(110*ms))
 	require.True(t, a.Low(110*ms))

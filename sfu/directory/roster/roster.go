@@ -212,21 +212,6 @@ func (r *Roster) Reach(destinations []mesh.Identity) (nodes []mesh.NodeID, unkno
 	return nodes, unknown
 }
 
-// Addressed reports whether a message with these destinations is for one of the participants. Without destinations, it is for all of them.
-//
-// Deprecated: use Roster.AddressedAt, which does not look at every record.
-func Addressed(records map[mesh.ParticipantID]mesh.Participant, destinations []mesh.Identity) bool {
-	if len(destinations) == 0 {
-		return len(records) > 0
-	}
-	for _, p := range records {
-		if slices.Contains(destinations, p.Identity) {
-			return true
-		}
-	}
-	return false
-}
-
 // Latest returns the last participant with an identity whose token had this profile hash, also if it is about to leave.
 func (r *Roster) Latest(who mesh.Identity, profile uint64) (latest mesh.Participant, ok bool) {
 	take := func(p mesh.Participant) {
