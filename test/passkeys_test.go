@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/bench/lab/testpasskey"
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/services/calls/store"
@@ -262,7 +263,7 @@ func TestMembersOfAProject(t *testing.T) {
 		require.Equal(t, "signed_out", eu.refusalCode(t, again.Token, "GET", "/v1/users/me", nil))
 		var rows strings.Builder
 		for _, n := range nodes {
-			_, _ = store.Dump(t.Context(), new(n.cfg.Stores()).Database(), true, &rows) // One of them has the file.
+			_, _ = sqldb.Dump(t.Context(), new(n.cfg.Stores()).Database(), true, &rows) // One of them has the file.
 		}
 		require.Contains(t, rows.String(), "Bob")
 		require.NotContains(t, strings.ToLower(rows.String()), "alice")

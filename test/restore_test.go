@@ -21,11 +21,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/backup"
-	"github.com/meridian-sfu/meridian/services/calls/store"
 	"github.com/meridian-sfu/meridian/services/recording/storage"
 	"github.com/meridian-sfu/meridian/tenant/token"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
@@ -211,7 +211,7 @@ func takeBackupUnderLoad(t *testing.T, change func(*node.Config)) (b backupUnder
 		require.Len(c, b.state.Rooms, 3)
 		var rows strings.Builder
 		for _, n := range b.nodes {
-			if _, err := store.Dump(t.Context(), new(n.cfg.Stores()).Database(), true, &rows); err == nil {
+			if _, err := sqldb.Dump(t.Context(), new(n.cfg.Stores()).Database(), true, &rows); err == nil {
 				break
 			}
 		}

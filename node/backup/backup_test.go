@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/bench/lab/tests3"
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
@@ -49,23 +50,23 @@ func filesIn(t *testing.T, dir string) map[string]string {
 		}
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		if files[name] = string(text); strings.HasSuffix(name, databaseFile) {
-			files[name] = rowsOf(t, store.Config{File: filepath.Join(dir, name)})
+			files[name] = rowsOf(t, sqldb.Config{File: filepath.Join(dir, name)})
 		}
 		return err
 	}))
 	return files
 }
 
-func rowsOf(t *testing.T, cfg store.Config) string {
+func rowsOf(t *testing.T, cfg sqldb.Config) string {
 	t.Helper()
 	var rows strings.Builder
-	_, err := store.Dump(t.Context(), cfg, false, &rows)
+	_, err := sqldb.Dump(t.Context(), cfg, false, &rows)
 	require.NoError(t, err)
 	return rows.String()
 }
 
 // addUser stores a user with a timeline.
-func addUser(t testing.TB, cfg store.Config, user string) {
+func addUser(t testing.TB, cfg sqldb.Config, user string) {
 	t.Helper()
 	cfg.Create = true
 	db, err := store.Open(t.Context(), cfg)
@@ -209,7 +210,7 @@ func TestBadArchiveChangesNothing(t *testing.T) {
 			crafted(t, Header{Format: format + 1}, new(Manifest)),
 			crafted(t, now, withNode(NodeInfo{ID: "eu-1", Release: "v1.10.0"})),
 			crafted(t, now, withNode(NodeInfo{ID: "eu-1", DataFormat: dataFormat + 1})),
-			crafted(t, now, &Manifest{Database: &DatabaseInfo{Summary: store.Summary{Format: 1, Additions: 99}}}),
+			crafted(t, now, &Manifest{Database: &DatabaseInfo{Summary: sqldb.Summary{Format: 1, Additions: 99}}}),
 		},
 	}
 	for _, name := range []string{

@@ -4,16 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls/call"
-	"github.com/meridian-sfu/meridian/services/calls/peers"
 	"github.com/meridian-sfu/meridian/services/calls/push"
-	"github.com/meridian-sfu/meridian/services/calls/store"
 	"github.com/meridian-sfu/meridian/tenant/account"
 	"github.com/meridian-sfu/meridian/tenant/project"
 )
@@ -52,7 +50,7 @@ func (c *Config) Validate() error {
 	errs := []error{c.Push.Validate()}
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("calls."+format, args...)) }
 	if c.Database != "" {
-		if err := store.CheckPostgres(c.Database); err != nil {
+		if err := sqldb.CheckPostgres(c.Database); err != nil {
 			bad("database: %w", err)
 		}
 	}
@@ -85,10 +83,9 @@ type Deps struct {
 	Rooms   Rooms
 	Push    push.Deps
 	Region  mesh.Region
-	Dir     string // for the log of calls, and the service's own database; created when it is needed
+	Dir     string // for the WAL of calls; created when it is needed
 
-	// Database is the node's, which runs for longer than the service. Nil: the service runs one of its own, as Config says, and without Raft. Outdated
-	// copies of the database and of users then go unnoticed, and while the database is away, only users in memory ring.
+	// Database is the node's, which runs for longer than the service.
 	Database *db.DB
 	// Revocations has the sign-ins that have ended; Service.RevocationsChanged tells of new ones. Nil: nobody signs in with a passkey.
 	Revocations account.Revocations
@@ -109,8 +106,6 @@ type Deps struct {
 	Webhooks Webhooks
 	// WebhooksIdle, which may be nil, reports that Webhooks has had no receiver yet. Once false, it stays so. It must not block.
 	WebhooksIdle func() bool
-	// DialDatabase connects to PostgreSQL, unless Database is set. Nil: the system's network.
-	DialDatabase func(ctx context.Context, network, address string) (net.Conn, error)
 	// ClockBehind returns how far this machine's clock is behind the time of the mesh. Nil: not at all.
 	ClockBehind func() time.Duration
 	// RoomKnown reports whether this node knows an owner of a room. Nil: any room may be open.
@@ -125,13 +120,6 @@ type Deps struct {
 	EraseWebhooks func(ctx context.Context, user string) (int, error)
 	// EraseSessions makes this node drop the timelines of a user or an identity that it has yet to write. Nil: it writes none.
 	EraseSessions func(ctx context.Context, person string) error
-
-	// Deprecated: set Cluster. Without one, the service runs a cluster of its own on this network.
-	Net peers.Network
-	// Deprecated: set Cluster.
-	Members func() []mesh.NodeID
-	// Deprecated: set Cluster.
-	Quorum func() bool
 }
 
 // Rooms are the rooms of the mesh. For a room that is not open, its methods do nothing.

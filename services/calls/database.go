@@ -47,16 +47,6 @@ func newDatabase(meshDB *db.DB, root *tenant) *database {
 	return d
 }
 
-func (c *Config) database(dir string) db.Config {
-	return db.Config{Postgres: c.Database, Node: c.DatabaseNode, Dir: dir}
-}
-
-// NewDatabase creates an empty database in place of a missing one. dir is Deps.Dir of the node self, which may be running. It fails if there is a
-// database, or if another node keeps the SQLite file.
-func NewDatabase(ctx context.Context, c Config, self mesh.NodeID, dir string) error {
-	return db.Create(ctx, c.database(dir), self)
-}
-
 func writes(r *store.Request) bool {
 	return r.Update != nil || r.Journal != nil || r.Erase != "" || r.Delist != nil || r.Expire != nil ||
 		r.DeleteProject || r.Links.Writes() || r.Accounts.Writes()

@@ -19,7 +19,7 @@ import (
 )
 
 // This file keeps the deny list in Raft. A restriction is written to the database, then to the list, and is acknowledged after both. One node rebuilds
-// the list from the database, for what came in another way: by a restore, an earlier release, or a request that failed halfway.
+// the list from the database, for what came in another way: by a restore, or a request that failed halfway.
 
 const (
 	// builtKey has the origin of the database from which the list was built. It is empty while the list may lack restrictions.
@@ -114,18 +114,16 @@ func (l *denyList) maintain(ctx context.Context) {
 	var logged logonce.Latest
 	for d := l.db; wait.ForWake(ctx, probePause, d.Reopened()); {
 		st, origin := d.Opened(), d.Placement().Origin()
-		complete, built := !d.Raft().Mixed(), l.view().builtFrom(origin)
+		built := l.view().builtFrom(origin)
 		var err error
 		switch {
 		case !d.cluster.Quorum() || !l.view().raft.CaughtUp:
-		case built && !complete:
-			err = l.setBuilt(ctx, "")
-		case st == nil || st == scanned && built == complete && time.Now().Before(due):
+		case st == nil || st == scanned && built && time.Now().Before(due):
 		case !d.Maintains():
 			scanned, due = st, time.Now().Add(rebuildInterval)
 		default:
-			if err = l.rebuild(ctx, origin); err == nil && complete {
-				err = l.setBuilt(ctx, strconv.FormatInt(origin, 10))
+			if err = l.rebuild(ctx, origin); err == nil {
+				err = l.setBuilt(ctx, origin)
 			}
 			if err == nil {
 				scanned, due = st, time.Now().Add(rebuildInterval)
@@ -137,8 +135,9 @@ func (l *denyList) maintain(ctx context.Context) {
 	}
 }
 
-func (l *denyList) setBuilt(ctx context.Context, origin string) error {
-	return db.ChangeRecord(ctx, l.db.Raft(), builtKey, func(string) (string, error) { return origin, nil })
+func (l *denyList) setBuilt(ctx context.Context, origin int64) error {
+	text := strconv.FormatInt(origin, 10)
+	return db.ChangeRecord(ctx, l.db.Raft(), builtKey, func(string) (string, error) { return text, nil })
 }
 
 func (l *denyList) rebuild(ctx context.Context, origin int64) error {

@@ -27,9 +27,6 @@ func (s *Service) addMethods() {
 }
 
 func (s *Service) takeNotice(peer mesh.NodeID, n *notice) {
-	if s.db.LearnFrom(n.Placement); n.Compare {
-		s.projects.root.peers.tellLastRelease(false, peer)
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range n.Receipts {
@@ -85,8 +82,6 @@ func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*an
 		a.Decision, a.Taken = s.repeats.answerRepeat(peer, r.Repeat)
 	case r.Crossing != nil:
 		a.Crossed = s.dialer.answerCrossing(r.Crossing)
-	default:
-		a.Placement = s.db.Placement()
 	}
 	if err != nil {
 		a.Problem = err.Error()

@@ -141,9 +141,6 @@ func (fl *follower) settleLocked(now time.Time) {
 
 // resync says again what a node needs to know, as a home and as a follower.
 func (fl *follower) resync(peer mesh.NodeID) {
-	if fl.isDefault() && !fl.db.Placement().Placed() {
-		fl.peers.tellLastRelease(true, peer)
-	}
 	fl.mu.Lock()
 	defer fl.mu.Unlock()
 	if _, contacted := fl.peers.contacted[peer]; !contacted {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster"
-	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls/user"
 )
@@ -33,9 +32,6 @@ type messenger struct {
 
 // notice tells a node what has changed.
 type notice struct {
-	db.Placement      // only from and to nodes of release 0.3
-	Compare      bool `json:"compare,omitempty"` // asks for the receiver's placement
-
 	Users    []*user.User `json:"users,omitempty"`
 	Moved    *user.User   `json:"moved,omitempty"` // a user whose new home the receiver is
 	Receipts []receipt    `json:"receipts,omitempty"`
@@ -53,7 +49,7 @@ type request struct {
 	Command *command  `json:"command,omitempty"`
 	Erase   string    `json:"erase,omitempty"` // a user
 	Logged  *logQuery `json:"logged,omitempty"`
-	Refusal *roomNews `json:"refusal,omitempty"` // ignored by release 0.3
+	Refusal *roomNews `json:"refusal,omitempty"`
 
 	// The others are for the home of a user.
 	Query    *query     `json:"query,omitempty"`
@@ -62,19 +58,17 @@ type request struct {
 	Crossing *crossing  `json:"crossing,omitempty"`
 }
 
-// answer answers a request. An empty request gets the placement of the database.
+// answer answers a request.
 type answer struct {
 	Decision   decision     `json:"decision,omitzero"`
 	AuditLines int          `json:"audit_lines,omitempty"`
 	Recordings []string     `json:"recordings,omitempty"`
 	Webhooks   int          `json:"webhooks,omitempty"` // waiting events that name an erased user
 	States     []*userState `json:"standings,omitempty"`
-	Taken      bool         `json:"taken,omitempty"`    // key reserved by another node
-	Crossed    string       `json:"crossed,omitempty"`  // ID of the call in the other direction
-	Unlogged   bool         `json:"unlogged,omitempty"` // never set by release 0.3, which has no log
+	Taken      bool         `json:"taken,omitempty"`   // key reserved by another node
+	Crossed    string       `json:"crossed,omitempty"` // ID of the call in the other direction
+	Unlogged   bool         `json:"unlogged,omitempty"`
 	Problem    string       `json:"problem,omitempty"`
-
-	db.Placement
 }
 
 // sendLocked sends a notice to another node, after those that were gathered for it.

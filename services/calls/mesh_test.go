@@ -1,28 +1,16 @@
 package calls
 
 import (
-	"context"
 	"encoding/json"
-	"io"
 	"log/slog"
-	"path/filepath"
 	"testing"
-	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/services/calls/push"
-	"github.com/meridian-sfu/meridian/services/calls/store"
+	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/test/support/clustertest"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
-
-type alone struct{}
-
-func (alone) NodeID() mesh.NodeID { return "a" }
-func (alone) OpenService(context.Context, mesh.NodeID, string) (io.ReadWriteCloser, error) {
-	return nil, io.EOF
-}
-func (alone) HandleService(string, func(mesh.NodeID, io.ReadWriteCloser)) {}
 
 // No message of another node crashes this one, nor does what follows from it.
 func FuzzMessages(f *testing.F) {
@@ -36,72 +24,40 @@ func FuzzMessages(f *testing.F) {
 	f.Add(ring, `{"query":{"users":["bob",""],"live":true,"ended":-1,"caller":"bob","rings":-1,"after":{}}}`)
 	f.Add(`{"repeat":{"user":"bob","request":".","reserve":true}}`, `{"crossing":{}}`)
 	f.Add(ring, `{"changed":{"id":"bob","blocked":[""]},"users":[{"id":"bob","blocked":[""]}],"standing":{"id":"bob","sessions":[{}]}}`)
-	dir := f.TempDir()
 	f.Fuzz(func(t *testing.T, first, second string) {
-		no := func() bool { return false }
-		s, err := New(DefaultConfig(), Deps{
-			Net: alone{}, Members: func() []mesh.NodeID { return nil }, Quorum: no, Joined: no, Dir: dir, Push: push.Deps{},
-		}, slog.New(slog.DiscardHandler), nil)
-		require.NoError(t, err)
-		s.stop() // nothing runs in the background
-		for _, body := range []string{first, second} {
-			var m struct {
-				notice
-				request
-				Calls []*version
-			}
-			if json.Unmarshal([]byte(body), &m) != nil {
-				continue
-			}
-			s.replicas.follow("bob", m.Calls...)
-			s.takeNotice("b", &m.notice)
-			_, _ = s.answer(s.ctx, "b", &m.request)
-			s.follower.move()
-			s.tick(s.clock.Now())
-			s.sweep(s.clock.Now())
-		}
+		testbubble.Run(t, func(t *testing.T) { takeMessages(t, first, second) })
 	})
 }
 
-// A keeper of release 0.3 announces itself, asks all nodes whether the mesh has had a database, and only then creates its file.
-func TestKeeperOfTheLastReleaseMayCreateItsFile(t *testing.T) {
-	yes := func() bool { return true }
-	s, err := New(DefaultConfig(), Deps{
-		Net: alone{}, Members: func() []mesh.NodeID { return nil }, Quorum: yes, Joined: yes, Dir: t.TempDir(),
-	}, slog.New(slog.DiscardHandler), nil)
+func takeMessages(t *testing.T, bodies ...string) {
+	node, dir, log := clustertest.New(t).Add("a"), t.TempDir(), slog.New(slog.DiscardHandler)
+	no := func() bool { return false }
+	database := db.New(db.Config{Dir: dir}, db.Deps{Cluster: node.Cluster, Raft: emptyRaft{}, Joined: no}, log)
+	s, err := New(DefaultConfig(), Deps{Cluster: node.Cluster, Database: database, Joined: no, Dir: dir}, log, nil)
 	require.NoError(t, err)
-	defer s.stop()
-	const chosen = `"keeper":{"node":"b","since":"2026-12-01T00:00:00.123Z"}`
-	for _, told := range []string{`{` + chosen + `}`, `{` + chosen + `,"had_database":true}`} {
-		var n notice
-		require.NoError(t, json.Unmarshal([]byte(told), &n))
-		s.takeNotice("b", &n)
-		a, err := s.answer(t.Context(), "b", new(request))
-		require.NoError(t, err)
-		text, err := json.Marshal(a)
-		require.NoError(t, err)
-		require.JSONEq(t, told, string(text))
+	node.Start()
+	s.stop() // nothing runs in the background
+	for _, body := range bodies {
+		var m struct {
+			notice
+			request
+			Calls []*version
+		}
+		if json.Unmarshal([]byte(body), &m) != nil {
+			continue
+		}
+		s.replicas.follow("bob", m.Calls...)
+		s.takeNotice("b", &m.notice)
+		_, _ = s.answer(s.ctx, "b", &m.request)
+		s.follower.move()
+		s.tick(s.clock.Now())
+		s.sweep(s.clock.Now())
 	}
 }
 
-func TestServiceWithoutANodeRunsItsOwnDatabase(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		yes, dir := func() bool { return true }, t.TempDir()
-		s, err := New(DefaultConfig(), Deps{
-			Net: alone{}, Members: func() []mesh.NodeID { return nil }, Quorum: yes, Joined: yes, Dir: dir,
-			Push: push.Deps{Secret: func() string { return "secret" }},
-		}, slog.New(slog.DiscardHandler), nil)
-		require.NoError(t, err)
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error, 1)
-		go func() { done <- s.Run(ctx) }()
-		_, err = s.Update(ctx, store.Update{User: "alice"})
-		require.NoError(t, err)
-		summary, err := s.DumpDatabase(ctx, io.Discard)
-		require.NoError(t, err)
-		require.EqualValues(t, 1, summary.Rows["users"])
-		cancel()
-		require.NoError(t, <-done)
-		require.FileExists(t, filepath.Join(dir, "keeper.json"))
-	})
-}
+// emptyRaft has caught up, and has no records.
+type emptyRaft struct{ db.Raft }
+
+var emptyView = &db.RaftView{CaughtUp: true}
+
+func (emptyRaft) View() *db.RaftView { return emptyView }

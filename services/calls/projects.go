@@ -31,8 +31,6 @@ type projectSet struct {
 	present atomic.Pointer[map[mesh.Project]*Service] // copy on write, under mu
 	moved   chan struct{}                             // signals that nodes have come or gone
 
-	runCluster, runDatabase func(context.Context) // no-ops if the node runs these
-
 	mu      sync.Mutex                       // taken before the lock of a service
 	ending  map[mesh.Project]<-chan struct{} // guarded by mu; each is closed when its service has ended
 	kept    keptCalls                        // guarded by mu; those of the previous process that no service has taken yet

@@ -22,13 +22,9 @@ var (
 	errOldHost      = &Refusal{http.StatusServiceUnavailable, "database_away", "the node with the calls database is of a release that cannot search", "upgrade that node"}
 )
 
-// Search returns some of the people whom a user may find by the beginnings of words of their name.
-func (s *Service) Search(ctx context.Context, asker, name string) (*store.Found, error) {
-	return s.SearchAs(ctx, Who{User: asker}, name)
-}
-
-// SearchAs is Search, but somebody who has signed in with a passkey also finds the other members.
-func (s *Service) SearchAs(ctx context.Context, who Who, name string) (*store.Found, error) {
+// Search returns some of the people whom a user may find by the beginnings of words of their name. Somebody who has
+// signed in with a passkey also finds the other members.
+func (s *Service) Search(ctx context.Context, who Who, name string) (*store.Found, error) {
 	asker := who.User
 	if err := user.CheckText("name", name, 4*user.MaxName); err != nil {
 		return nil, Invalid(err)

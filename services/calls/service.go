@@ -75,17 +75,15 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 	if err != nil {
 		return nil, err
 	}
-	c, runCluster := clusterOf(&deps, log)
-	meshDB, runDatabase := databaseOf(&cfg, &deps, c, log)
+	c := deps.Cluster
 	sh := &shared{cfg: cfg, self: c.Self(), cluster: c, clock: &cluster.Clock{Measure: deps.ClockBehind}, table: deps.Projects, voters: deps.Voters}
 	sh.revocations = deps.Revocations
 	s := newProjectSet(newTenant(context.Background(), sh, mesh.DefaultProject, deps, log)).root
-	s.push.pusher, s.projects.runCluster, s.projects.runDatabase = pusher, runCluster, runDatabase
+	s.push.pusher = pusher
 	s.metrics = newMetrics(reg, s)
-	s.db.database = newDatabase(meshDB, s.tenant)
+	s.db.database = newDatabase(deps.Database, s.tenant)
 	s.recovery.takeLeftovers()
 	s.join()
-	meshDB.UseLegacy(&s.peers)
 	s.recovery.takeKeptCalls(&s.projects.kept)
 	deps.Projects.Watch(func(*project.Set) { s.projects.followProjects() })
 	return s, nil
@@ -96,12 +94,10 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 func (s *Service) Run(ctx context.Context) error {
 	s.projects.removeKeptCalls()
 	s.clock.Correct()
-	s.wg.Go(func() { s.projects.runCluster(s.ctx) })
 	s.wg.Go(s.journal.writeJournal)
 	s.wg.Go(s.projects.expire)
 	s.wg.Go(s.projects.closeRooms)
 	s.wg.Go(func() { s.projects.writePending(s.ctx) })
-	s.wg.Go(func() { s.projects.runDatabase(s.ctx) })
 	s.wg.Go(func() { s.db.deny.maintain(s.ctx) })
 	s.wg.Go(s.push.keepWebPushKey)
 	tick, gather, sweep := time.NewTicker(tickInterval), time.NewTicker(gatherFor), time.NewTicker(sweepInterval)

@@ -160,7 +160,6 @@ func TestProgramImportsNoTesting(t *testing.T) {
 var streamUsers = []string{
 	"internal/meshnet", "cluster", "test/support/clustertest",
 	"cascade", "gossip", "cluster/raft", // Media, membership and Raft are below the cluster.
-	"services/calls/peers", // No node uses it.
 }
 
 func TestFeaturesReachNodesThroughTheCluster(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/services/calls/store"
 	"github.com/meridian-sfu/meridian/tenant/token"
 	"github.com/meridian-sfu/meridian/test/support/testdb"
@@ -125,7 +126,7 @@ func TestMoveToPostgres(t *testing.T) {
 
 	open(t, "operations/backup.md", aboutPostgres).follow(m.eu.machine, "Migrating from SQLite to PostgreSQL")
 
-	db, err := store.Open(t.Context(), store.Config{Postgres: database})
+	db, err := store.Open(t.Context(), sqldb.Config{Postgres: database})
 	require.NoError(t, err)
 	defer db.Close()
 	response, err := db.Do(t.Context(), &store.Request{Users: []string{"alice"}})

@@ -14,10 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/node/backup"
-	"github.com/meridian-sfu/meridian/services/calls/store"
 )
 
 func newCallsCommand() *cobra.Command {
@@ -74,21 +74,22 @@ flag, so put the URL into MERIDIAN_CALLS_DATABASE, or the password into PGPASSWO
 }
 
 // parseDatabase takes all that may have a password for a URL, because errors quote the name of a file.
-func parseDatabase(flag, text, advice string) (store.Config, error) {
+func parseDatabase(flag, text, advice string) (sqldb.Config, error) {
 	if text == "" {
-		return store.Config{}, cli.UsageError("%s is missing: %s", flag, advice)
+		return sqldb.Config{}, cli.UsageError("%s is missing: %s", flag, advice)
 	}
 	if isFile(text) || !strings.ContainsAny(text[len(filepath.VolumeName(text)):], ":@=") {
-		return store.Config{File: text}, nil
+		return sqldb.Config{File: text}, nil
 	}
-	if store.CheckPostgres(text) != nil {
-		return store.Config{}, cli.UsageError("%s is neither a file nor a URL such as postgres://user@host:5432/database", flag)
+	if sqldb.CheckPostgres(text) != nil {
+		return sqldb.Config{}, cli.UsageError(
+			"%s is neither a file nor a URL such as postgres://user@host:5432/database", flag)
 	}
-	return store.Config{Postgres: text}, nil
+	return sqldb.Config{Postgres: text}, nil
 }
 
 // nameDatabase leaves out the user and the query, which may have a password.
-func nameDatabase(c store.Config) string {
+func nameDatabase(c sqldb.Config) string {
 	if u, err := url.Parse(c.Postgres); err == nil && c.Postgres != "" {
 		return "postgres://" + u.Host + u.Path
 	}
@@ -96,12 +97,12 @@ func nameDatabase(c store.Config) string {
 }
 
 // holderOf returns the node whose data folder an SQLite file would be in.
-func holderOf(c store.Config) *backup.Node {
+func holderOf(c sqldb.Config) *backup.Node {
 	return &backup.Node{DataDir: filepath.Join(filepath.Dir(c.File), "..")}
 }
 
-func copyCalls(cmd *cobra.Command, source, target store.Config) error {
-	for _, c := range []store.Config{source, target} {
+func copyCalls(cmd *cobra.Command, source, target sqldb.Config) error {
+	for _, c := range []sqldb.Config{source, target} {
 		if c.File != "" && holderOf(c).Running() {
 			return fmt.Errorf("a node is running with %s, and what it writes from now on would be lost: stop it, and copy then", c.File)
 		}
@@ -116,18 +117,18 @@ func copyCalls(cmd *cobra.Command, source, target store.Config) error {
 	}
 	bar := newProgressBar(cmd.ErrOrStderr())
 	verbs := []string{"copied", "compared"}
-	summary, err := store.Load(cmd.Context(), target, func(w io.Writer) error {
+	summary, err := sqldb.Load(cmd.Context(), target, func(w io.Writer) error {
 		progress := &byteProgress{bar: bar, verb: verbs[0]}
 		verbs = verbs[1:]
-		if _, err := store.Dump(cmd.Context(), source, false, io.MultiWriter(w, progress)); err != nil {
+		if _, err := sqldb.Dump(cmd.Context(), source, false, io.MultiWriter(w, progress)); err != nil {
 			return fmt.Errorf("read %s: %w", nameDatabase(source), err)
 		}
 		return nil
 	})
 	switch bar.clear(); {
-	case errors.Is(err, store.ErrNotEmpty):
+	case errors.Is(err, sqldb.ErrNotEmpty):
 		return fmt.Errorf("%s: %w\nnothing was copied: create an empty database, and start no node with it before the copy", nameDatabase(target), err)
-	case errors.Is(err, store.ErrDiffers):
+	case errors.Is(err, sqldb.ErrDiffers):
 		return fmt.Errorf("%w\nnothing was copied: if %s is still being written, stop the nodes that use it, and copy again", err, nameDatabase(source))
 	case err != nil:
 		return fmt.Errorf("nothing was copied to %s: %w", nameDatabase(target), err)

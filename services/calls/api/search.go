@@ -1,5 +1,5 @@
 package api
 
 func (a *API) search(r *request) (any, error) {
-	return r.calls.SearchAs(r.Context(), r.who, r.URL.Query().Get("name"))
+	return r.calls.Search(r.Context(), r.who, r.URL.Query().Get("name"))
 }

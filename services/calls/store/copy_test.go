@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/test/support/reference"
 	"github.com/meridian-sfu/meridian/test/support/testdb"
 )
@@ -33,9 +34,9 @@ func copyStoredDatabase(t *testing.T, dir string) {
 	require.NoError(t, err)
 	source := newFile(t)
 	require.NoError(t, os.WriteFile(source.File, before, 0o600))
-	eachTarget(t, func(t *testing.T, target func() Config) {
+	eachTarget(t, func(t *testing.T, target func() sqldb.Config) {
 		cfg := target()
-		summary, err := Load(t.Context(), cfg, from(t.Context(), source))
+		summary, err := sqldb.Load(t.Context(), cfg, from(t.Context(), source))
 		require.NoError(t, err)
 		require.Positive(t, summary.Rows["calls"])
 		require.Equal(t, dumpOf(t, source), dumpOf(t, cfg))
@@ -50,9 +51,11 @@ func copyStoredDatabase(t *testing.T, dir string) {
 	require.True(t, bytes.Equal(before, after), "the source is not changed")
 }
 
-func newFile(t testing.TB) Config { return Config{File: filepath.Join(t.TempDir(), "calls.db")} }
+func newFile(t testing.TB) sqldb.Config {
+	return sqldb.Config{File: filepath.Join(t.TempDir(), "calls.db")}
+}
 
-func run(t testing.TB, cfg Config, statement string, args ...any) {
+func run(t testing.TB, cfg sqldb.Config, statement string, args ...any) {
 	t.Helper()
 	driver := "sqlite"
 	if cfg.Postgres != "" {
@@ -65,7 +68,7 @@ func run(t testing.TB, cfg Config, statement string, args ...any) {
 	require.NoError(t, err)
 }
 
-func create(t testing.TB, cfg Config) Config {
+func create(t testing.TB, cfg sqldb.Config) sqldb.Config {
 	t.Helper()
 	cfg.Create = true
 	s, err := Open(t.Context(), cfg)
@@ -75,22 +78,24 @@ func create(t testing.TB, cfg Config) Config {
 	return cfg
 }
 
-func dumpOf(t testing.TB, cfg Config) string {
+func dumpOf(t testing.TB, cfg sqldb.Config) string {
 	t.Helper()
 	var b strings.Builder
-	_, err := Dump(t.Context(), cfg, false, &b)
+	_, err := sqldb.Dump(t.Context(), cfg, false, &b)
 	require.NoError(t, err)
 	return b.String()
 }
 
-func from(ctx context.Context, cfg Config) Source {
+func from(ctx context.Context, cfg sqldb.Config) sqldb.Source {
 	return func(w io.Writer) error {
-		_, err := Dump(ctx, cfg, false, w)
+		_, err := sqldb.Dump(ctx, cfg, false, w)
 		return err
 	}
 }
 
-func eachTarget(t *testing.T, test func(t *testing.T, target func() Config)) {
-	t.Run("SQLite", func(t *testing.T) { test(t, func() Config { return newFile(t) }) })
-	t.Run("PostgreSQL", func(t *testing.T) { test(t, func() Config { return Config{Postgres: testdb.Postgres(t)} }) })
+func eachTarget(t *testing.T, test func(t *testing.T, target func() sqldb.Config)) {
+	t.Run("SQLite", func(t *testing.T) { test(t, func() sqldb.Config { return newFile(t) }) })
+	t.Run("PostgreSQL", func(t *testing.T) {
+		test(t, func() sqldb.Config { return sqldb.Config{Postgres: testdb.Postgres(t)} })
+	})
 }

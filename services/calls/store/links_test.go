@@ -125,9 +125,9 @@ func TestHistoryHasNoGuestsAndNobodyWhoWasReplaced(t *testing.T) {
 func TestLinksAreCopied(t *testing.T) {
 	source := create(t, newFile(t))
 	want := open(t, func() (*Store, error) { return Open(t.Context(), source) }).do(adding("id", "alice", "", time.Hour)).Links
-	eachTarget(t, func(t *testing.T, target func() Config) {
+	eachTarget(t, func(t *testing.T, target func() sqldb.Config) {
 		cfg := target()
-		_, err := Load(t.Context(), cfg, from(t.Context(), source))
+		_, err := sqldb.Load(t.Context(), cfg, from(t.Context(), source))
 		require.NoError(t, err)
 		require.Equal(t, want, open(t, func() (*Store, error) { return Open(t.Context(), cfg) }).do(Request{Links: &LinkRequest{ID: "id"}}).Links)
 	})

@@ -24,7 +24,7 @@ func farAway(t *testing.T, test func(*testing.T, db, *testdb.Distance)) {
 	testbubble.Run(t, func(t *testing.T) {
 		far := &testdb.Distance{RTT: rtt}
 		d := open(t, func() (*Store, error) {
-			return Open(t.Context(), Config{Postgres: source, Create: true, Dial: far.Dial})
+			return Open(t.Context(), sqldb.Config{Postgres: source, Create: true, Dial: far.Dial})
 		})
 		fill(d)
 		test(t, d, far)
@@ -180,11 +180,13 @@ func TestSwitchOver(t *testing.T) {
 }
 
 func TestMissingDatabaseIsNotCreated(t *testing.T) {
-	for name, cfg := range map[string]Config{"sqlite": {File: t.TempDir() + "/calls.db"}, "postgres": {Postgres: testdb.Postgres(t)}} {
+	for name, cfg := range map[string]sqldb.Config{
+		"sqlite": {File: t.TempDir() + "/calls.db"}, "postgres": {Postgres: testdb.Postgres(t)},
+	} {
 		for _, step := range []struct {
 			create bool
 			want   error
-		}{{false, ErrMissing}, {false, ErrMissing}, {true, nil}, {false, nil}} {
+		}{{false, sqldb.ErrMissing}, {false, sqldb.ErrMissing}, {true, nil}, {false, nil}} {
 			cfg.Create = step.create
 			s, err := Open(t.Context(), cfg)
 			require.ErrorIs(t, err, step.want, name)

@@ -131,7 +131,7 @@ func (d db) fillEveryTable() {
 
 func (d db) dumped() string {
 	var b strings.Builder
-	_, err := d.Dump(d.t.Context(), &b)
+	_, err := d.engine.Dump(d.t.Context(), &b)
 	require.NoError(d.t, err)
 	return b.String()
 }
@@ -275,9 +275,9 @@ func TestDumpsCarryProjects(t *testing.T) {
 	require.NoError(t, errors.Join(err, os.WriteFile(old.File, data, 0o600)))
 	require.NotContains(t, dumpOf(t, old), "project")
 	fill(sqlite(t, source.File).in("shop"))
-	eachTarget(t, func(t *testing.T, target func() Config) {
-		loaded := func(source, there Config) db {
-			_, err := Load(t.Context(), there, from(t.Context(), source))
+	eachTarget(t, func(t *testing.T, target func() sqldb.Config) {
+		loaded := func(source, there sqldb.Config) db {
+			_, err := sqldb.Load(t.Context(), there, from(t.Context(), source))
 			require.NoError(t, err)
 			return open(t, func() (*Store, error) { return Open(t.Context(), there) })
 		}

@@ -43,7 +43,7 @@ type Request struct {
 
 	Sessions *timeline.Request `json:"sessions,omitempty"` // → Sessions. It must have the same Project.
 
-	Usage *UsageRequest `json:"usage,omitempty"` // → Usage. A request with it asks for nothing else.
+	Usage *sqldb.UsageRequest `json:"usage,omitempty"` // → Usage. A request with it asks for nothing else.
 
 	// DeleteProject deletes some of the project's rows, except its usage (→ More). It is refused for the default project.
 	DeleteProject bool `json:"delete_project,omitempty"`
@@ -76,8 +76,8 @@ type Response struct {
 	// Unconfirmed is set by the node with the SQLite file: the request is done, but a copy of the file from before would not be refused yet.
 	Unconfirmed bool `json:"unconfirmed,omitzero"`
 
-	Sessions *timeline.Response `json:"sessions,omitempty"`
-	Usage    *UsageResponse     `json:"usage,omitempty"`
+	Sessions *timeline.Response   `json:"sessions,omitempty"`
+	Usage    *sqldb.UsageResponse `json:"usage,omitempty"`
 }
 
 // Do executes a request. An empty one tests the connection.

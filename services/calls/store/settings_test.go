@@ -7,12 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls/user"
 )
 
 func TestEachRestrictedReadsAllPagesAndProjects(t *testing.T) {
-	eachTarget(t, func(t *testing.T, target func() Config) {
+	eachTarget(t, func(t *testing.T, target func() sqldb.Config) {
 		cfg := create(t, target())
 		run(t, cfg, fmt.Sprintf(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d)
 			INSERT INTO users (id, name, settings, version, seen_at, used_at) SELECT 'm' || i, '', '{"blocked":[]}', 1, 0, 0 FROM n`, 2*usersPerPage))

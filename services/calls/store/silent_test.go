@@ -124,7 +124,7 @@ func TestServerGoesSilent(t *testing.T) {
 			testbubble.Run(t, func(t *testing.T) {
 				way := new(route)
 				d := open(t, func() (*Store, error) {
-					return Open(t.Context(), Config{Postgres: source, Create: true, Dial: way.dial})
+					return Open(t.Context(), sqldb.Config{Postgres: source, Create: true, Dial: way.dial})
 				})
 				allWorkAtOnce(d)
 				time.Sleep(time.Second) // until no connection is busy

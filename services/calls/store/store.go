@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"io"
 
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 )
@@ -15,8 +14,8 @@ type Store struct {
 // On returns the store in a database that is already open.
 func On(engine sqldb.Engine) *Store { return &Store{engine} }
 
-// Open opens a database and migrates it. Errors: ErrMissing, ErrNewer, and those of the file or the connection.
-func Open(ctx context.Context, cfg Config) (*Store, error) {
+// Open opens a database and migrates it. Errors: those of sqldb.Open.
+func Open(ctx context.Context, cfg sqldb.Config) (*Store, error) {
 	engine, err := sqldb.Open(ctx, cfg)
 	if err != nil {
 		return nil, err
@@ -26,16 +25,13 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 
 // OpenSQLite opens a file, which it creates if necessary. Errors: those of Open.
 func OpenSQLite(ctx context.Context, file string) (*Store, error) {
-	return Open(ctx, Config{File: file, Create: true})
+	return Open(ctx, sqldb.Config{File: file, Create: true})
 }
 
 // OpenPostgres connects to a database, whose tables it creates if necessary. Errors: those of Open.
 func OpenPostgres(ctx context.Context, source string) (*Store, error) {
-	return Open(ctx, Config{Postgres: source, Create: true})
+	return Open(ctx, sqldb.Config{Postgres: source, Create: true})
 }
 
 // Close closes the database.
 func (s *Store) Close() error { return s.engine.Close() }
-
-// Dump writes all rows as they were at one moment. Requests go on meanwhile. An SQLite file is first copied within its folder.
-func (s *Store) Dump(ctx context.Context, w io.Writer) (Summary, error) { return s.engine.Dump(ctx, w) }

@@ -209,7 +209,7 @@ func TestNewerFormatIsRefused(t *testing.T) {
 	engines(t, func(t *testing.T, d db) {
 		d.exec(`INSERT INTO calls_format (version_id, is_applied) VALUES (99, true)`)
 		_, err := d.reopen()
-		require.ErrorIs(t, err, ErrNewer)
+		require.ErrorIs(t, err, sqldb.ErrNewer)
 		require.ErrorContains(t, err, "format 99")
 	})
 }

@@ -272,10 +272,10 @@ func TestErasedTimelineIsNotInTheFile(t *testing.T) {
 func TestTimelinesAreCopied(t *testing.T) {
 	source, want := newFile(t), []timeline.Part{part("a\x00b", 0, time.Hour), part("Bob", 0, 3*time.Hour)}
 	sqlite(t, source.File).write(want...)
-	eachTarget(t, func(t *testing.T, target func() Config) {
+	eachTarget(t, func(t *testing.T, target func() sqldb.Config) {
 		there, back := target(), newFile(t)
-		for _, step := range [][2]Config{{source, there}, {there, back}} {
-			_, err := Load(t.Context(), step[1], from(t.Context(), step[0]))
+		for _, step := range [][2]sqldb.Config{{source, there}, {there, back}} {
+			_, err := sqldb.Load(t.Context(), step[1], from(t.Context(), step[0]))
 			require.NoError(t, err)
 			d := open(t, func() (*Store, error) { return Open(t.Context(), step[1]) })
 			require.Equal(t, want, d.find(timeline.Query{Blocks: true}))

@@ -39,7 +39,7 @@ func someID(r *rand.Rand) mesh.ParticipantID {
 
 // bytesPerHour writes sessions of an hour as a node does, all at once and every ten seconds, and returns by how much each lets the database grow.
 // PostgreSQL gets an ordinary vacuum every ten minutes.
-func bytesPerHour(t testing.TB, cfg Config, sessions int) int64 {
+func bytesPerHour(t testing.TB, cfg sqldb.Config, sessions int) int64 {
 	s, err := Open(t.Context(), create(t, cfg))
 	require.NoError(t, err)
 	defer s.Close()
@@ -104,21 +104,23 @@ func TestHourOfASessionIsSmall(t *testing.T) {
 	require.LessOrEqual(t, n, int64(maxBytesPerHour))
 }
 
-func benchEngines(b *testing.B, bench func(*testing.B, Config)) {
+func benchEngines(b *testing.B, bench func(*testing.B, sqldb.Config)) {
 	b.Run("sqlite", func(b *testing.B) { bench(b, newFile(b)) })
-	b.Run("postgres", func(b *testing.B) { bench(b, Config{Postgres: testdb.Postgres(b)}) })
+	b.Run("postgres", func(b *testing.B) { bench(b, sqldb.Config{Postgres: testdb.Postgres(b)}) })
 }
 
 // BenchmarkTimelineSize has 200 sessions at once (go test ./services/calls/store -run - -bench TimelineSize -benchtime 1x).
 func BenchmarkTimelineSize(b *testing.B) {
-	benchEngines(b, func(b *testing.B, cfg Config) { b.ReportMetric(float64(bytesPerHour(b, cfg, 200)), "bytes/hour") })
+	benchEngines(b, func(b *testing.B, cfg sqldb.Config) {
+		b.ReportMetric(float64(bytesPerHour(b, cfg, 200)), "bytes/hour")
+	})
 }
 
 // BenchmarkMillionSessions has a week of sessions of 20,000 people (go test ./services/calls/store -run - -bench MillionSessions -benchtime 20x).
 // Half are in calls of two, a quarter in rooms of their own, and a quarter in one lobby. One in thirty lasts for hours. Only new ones get blocks.
 func BenchmarkMillionSessions(b *testing.B) {
 	const sessions, people, week = 1_000_000, 20_000, 7 * 24 * time.Hour
-	benchEngines(b, func(b *testing.B, cfg Config) {
+	benchEngines(b, func(b *testing.B, cfg sqldb.Config) {
 		s, err := Open(b.Context(), create(b, cfg))
 		require.NoError(b, err)
 		defer s.Close()

@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls"
 	"github.com/meridian-sfu/meridian/services/calls/call"
@@ -27,7 +29,7 @@ func TestDatabaseOnAnotherContinent(t *testing.T) {
 	const rtt = 250 * time.Millisecond
 	database := testdb.Postgres(t)
 	// Virtual time stands still while a node waits for a lock in PostgreSQL, so the nodes must not migrate at once.
-	require.NoError(t, calls.NewDatabase(t.Context(), calls.Config{Database: database}, "a", t.TempDir()))
+	require.NoError(t, db.Create(t.Context(), db.Config{Postgres: database, Dir: t.TempDir()}, "a"))
 	testbubble.Run(t, func(t *testing.T) {
 		far := &testdb.Distance{RTT: rtt}
 		m := newClusterDialling(t, far.Dial, ringFor(3), func(c *calls.Config) { c.Database = database })
@@ -71,7 +73,7 @@ func TestDatabaseOnAnotherContinent(t *testing.T) {
 
 func TestIdleNodesNoticeThatPostgresIsLost(t *testing.T) {
 	database := testdb.Postgres(t)
-	require.NoError(t, calls.NewDatabase(t.Context(), calls.Config{Database: database}, "a", t.TempDir()))
+	require.NoError(t, db.Create(t.Context(), db.Config{Postgres: database, Dir: t.TempDir()}, "a"))
 	testbubble.Run(t, func(t *testing.T) {
 		var down atomic.Bool
 		m := newClusterDialling(t, func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -124,8 +126,9 @@ func (c *lateFormat) Read(b []byte) (int, error) {
 // Two nodes find PostgreSQL empty, and before they have read that, the third has created the tables and told them so.
 func TestFirstStartMissesNoDatabase(t *testing.T) {
 	database := testdb.Postgres(t)
-	_, err := store.Open(t.Context(), store.Config{Postgres: database}) // leaves the empty table of formats, so that no node waits for a lock
-	require.ErrorIs(t, err, store.ErrMissing)
+	// This leaves the empty table of formats, so that no node waits for a lock.
+	_, err := store.Open(t.Context(), sqldb.Config{Postgres: database})
+	require.ErrorIs(t, err, sqldb.ErrMissing)
 	testbubble.Run(t, func(t *testing.T) {
 		var left atomic.Int32
 		left.Store(2)
@@ -157,7 +160,7 @@ func TestKeeperReturnsWithAnEmptyDisk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBothMeshes(t, func(t *testing.T) {
 				m := newCluster(t, configure)
-				require.ErrorContains(t, calls.NewDatabase(t.Context(), m.cfg, "a", m.a.dir), "not missing")
+				require.ErrorContains(t, db.Create(t.Context(), m.databaseIn(m.a.dir), "a"), "not missing")
 				for _, n := range m.all() {
 					n.kill()
 				}
@@ -177,8 +180,8 @@ func TestKeeperReturnsWithAnEmptyDisk(t *testing.T) {
 				m.c.as("bob").act(c.ID, "decline")
 				require.NoFileExists(t, filepath.Join(m.a.dir, "calls.db"))
 
-				require.ErrorContains(t, calls.NewDatabase(t.Context(), m.cfg, "b", m.b.dir), "node a keeps")
-				require.NoError(t, calls.NewDatabase(t.Context(), m.cfg, "a", m.a.dir))
+				require.ErrorContains(t, db.Create(t.Context(), m.databaseIn(m.b.dir), "b"), "node a keeps")
+				require.NoError(t, db.Create(t.Context(), m.databaseIn(m.a.dir), "a"))
 				eventually(t, "the waiting call is stored", func() bool { return m.b.Database().Waiting == 0 && m.b.Database().Problem == "" })
 				m.b.as("").refused(404, "no_user", "GET", "/v1/users/first", "")
 			})

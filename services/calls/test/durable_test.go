@@ -16,10 +16,11 @@ import (
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls"
 	"github.com/meridian-sfu/meridian/services/calls/call"
-	"github.com/meridian-sfu/meridian/services/calls/store"
 	"github.com/meridian-sfu/meridian/test/support/testbubble"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
@@ -109,7 +110,7 @@ func TestMeshAdoptsNoDatabaseOfALoneFounder(t *testing.T) {
 				require.Contains(t, []int{404, 503}, n.as("bob").do("POST", "/v1/calls", `{"to":["carol"]}`).status)
 			}
 			phone.quiet()
-			require.NoError(t, calls.NewDatabase(t.Context(), m.cfg, "a", m.a.dir))
+			require.NoError(t, db.Create(t.Context(), m.databaseIn(m.a.dir), "a"))
 			m.b.as("carol").block("bob")
 			time.Sleep(5 * time.Minute)
 			require.Len(t, m.b.as("alice").history(), 1, "the call that the founder has acknowledged")
@@ -124,7 +125,7 @@ func TestStaleCopyOfTheDatabaseIsRefused(t *testing.T) {
 		"erasure": func(m *cluster) { m.c.as("").ok("DELETE", "/v1/users/first", "") },
 		"link":    func(m *cluster) { m.c.as("carol").ok("DELETE", "/v1/links/"+m.c.as("carol").link("").ID, "") },
 		"usage": func(m *cluster) {
-			_, err := m.b.Usage(m.t.Context(), &store.UsageRequest{Write: someUsage, Sum: new(store.UsageQuery)})
+			_, err := m.b.db.Usage(m.t.Context(), &sqldb.UsageRequest{Write: someUsage, Sum: new(sqldb.UsageQuery)})
 			require.NoError(m.t, err)
 		},
 		"history": func(m *cluster) {
@@ -145,8 +146,8 @@ func TestStaleCopyOfTheDatabaseIsRefused(t *testing.T) {
 
 				aside, _ := filepath.Glob(filepath.Join(stale, "aside", "*-outdated.db"))
 				require.Len(t, aside, 1)
-				_, err := store.Load(t.Context(), store.Config{File: filepath.Join(stale, "calls.db")}, func(w io.Writer) error {
-					_, err := store.Dump(t.Context(), store.Config{File: aside[0]}, false, w)
+				_, err := sqldb.Load(t.Context(), sqldb.Config{File: filepath.Join(stale, "calls.db")}, func(w io.Writer) error {
+					_, err := sqldb.Dump(t.Context(), sqldb.Config{File: aside[0]}, false, w)
 					return err
 				})
 				require.NoError(t, err)
@@ -203,7 +204,7 @@ func TestRingIsRefusedWhereNobodyKnowsTheBlocks(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		late.as("bob").cannotCall(503, "database_away", "carol")
 		m.b.as("bob").call("carol")
-		m.raft.mixed.Store(true)
+		m.raft.lose()
 		time.Sleep(2 * time.Second)
 		m.b.as("eve").cannotCall(503, "database_away", "carol")
 	})
@@ -512,14 +513,14 @@ func TestRestoredDatabaseReplacesWhatNodesRemember(t *testing.T) {
 		m := newCluster(t)
 		m.c.as("carol").block("bob")
 		m.c.as("carol").connect("phone")
-		backup := store.Config{File: filepath.Join(m.a.copyDisk(), "calls.db")}
+		backup := sqldb.Config{File: filepath.Join(m.a.copyDisk(), "calls.db")}
 		for _, foundsAlone := range []bool{false, true} {
 			m.c.as("carol").block("eve")
 			m.c.as("carol").block("eve", "mal")
 			crash(m.a)
 			dir, own := t.TempDir(), new(raft)
-			_, err := store.Load(t.Context(), store.Config{File: filepath.Join(dir, "calls.db")}, func(w io.Writer) error {
-				_, err := store.Dump(t.Context(), backup, false, w)
+			_, err := sqldb.Load(t.Context(), sqldb.Config{File: filepath.Join(dir, "calls.db")}, func(w io.Writer) error {
+				_, err := sqldb.Dump(t.Context(), backup, false, w)
 				return err
 			})
 			require.NoError(t, err)

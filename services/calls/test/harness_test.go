@@ -84,6 +84,7 @@ type node struct {
 	server   *httptest.Server
 	metrics  *prometheus.Registry // of the API
 	process  *clustertest.Node
+	db       *db.DB
 	projects *project.Table
 	stop     func()
 	group    atomic.Pointer[raft] // nil: that of the mesh
@@ -158,9 +159,10 @@ func (m *cluster) start(id mesh.NodeID, dir string, before ...func(*node)) *node
 	log := slog.New(slog.NewTextHandler(m.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", id)
 	joined := func() bool { return true }
 	behind := func() time.Duration { return time.Duration(m.behind.Load() + n.jumped.Load()) }
-	database := db.New(db.Config{Postgres: m.cfg.Database, Node: m.cfg.DatabaseNode, Dir: dir}, db.Deps{
+	database := db.New(m.databaseIn(dir), db.Deps{
 		Cluster: n.process.Cluster, Raft: &raftOf{node: n, view: new(db.RaftView)}, Joined: joined, ClockBehind: behind, Dial: m.dial,
 	}, log)
+	n.db = database
 	var err error
 	n.Service, err = calls.New(m.cfg, n.withProjects(calls.Deps{
 		Cluster: n.process.Cluster, Rooms: &m.rooms, Region: mesh.Region(id), Dir: dir, Database: database,
@@ -205,6 +207,10 @@ func (m *cluster) start(id mesh.NodeID, dir string, before ...func(*node)) *node
 	})
 	m.t.Cleanup(n.stop)
 	return n
+}
+
+func (m *cluster) databaseIn(dir string) db.Config {
+	return db.Config{Postgres: m.cfg.Database, Node: m.cfg.DatabaseNode, Dir: dir}
 }
 
 // all returns the latest process of each node, a last.

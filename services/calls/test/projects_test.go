@@ -167,7 +167,7 @@ func (n *node) admit(id mesh.Project) error {
 // rowsWith counts how often a text is in the database.
 func (m *cluster) rowsWith(text string) int {
 	var dump strings.Builder
-	_, err := m.a.DumpDatabase(m.t.Context(), &dump)
+	_, err := m.a.db.Dump(m.t.Context(), &dump)
 	require.NoError(m.t, err)
 	return strings.Count(dump.String(), text)
 }

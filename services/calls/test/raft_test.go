@@ -11,7 +11,6 @@ import (
 
 // raft stands for a Raft group that takes no time. Package test of the module runs calls on the real one.
 type raft struct {
-	mixed  atomic.Bool
 	voters atomic.Int32 // Unless it is set, one node that is cut off can stand for a whole part of a split mesh.
 
 	mu   sync.Mutex
@@ -47,7 +46,7 @@ func (r *raftOf) group() *raft {
 	return &r.node.cluster.raft
 }
 
-func (r *raftOf) Mixed() bool { return r.group().mixed.Load() }
+func (*raftOf) Mixed() bool { return false }
 
 func (r *raftOf) View() *db.RaftView {
 	r.mu.Lock()

@@ -27,13 +27,13 @@ func timelineOf(person string) session.Part {
 }
 
 func (n *node) write(parts ...session.Part) error {
-	_, err := n.Sessions(n.cluster.t.Context(), &session.Request{Write: parts})
+	_, err := n.db.Timelines(n.cluster.t.Context(), &session.Request{Write: parts})
 	return err
 }
 
 // visitors returns the identities of all timelines.
 func (n *node) visitors() (all []string) {
-	found, err := n.Sessions(n.cluster.t.Context(), &session.Request{Find: &session.Query{Limit: session.MaxLegs}})
+	found, err := n.db.Timelines(n.cluster.t.Context(), &session.Request{Find: &session.Query{Limit: session.MaxLegs}})
 	require.NoError(n.cluster.t, err)
 	for _, p := range found.Parts {
 		all = append(all, string(p.Identity))
@@ -93,7 +93,8 @@ func TestProjectsTimelinesAreDeletedWithoutADatabase(t *testing.T) {
 		eve.Room = mesh.Project("shop").Room("standup")
 		require.NoError(t, m.c.write(eve))
 		for _, want := range []int{1, 0} {
-			got, err := m.c.Sessions(t.Context(), &session.Request{Project: "shop", Find: &session.Query{Limit: 9}, Delete: true})
+			got, err := m.c.db.Timelines(t.Context(),
+				&session.Request{Project: "shop", Find: &session.Query{Limit: 9}, Delete: true})
 			require.NoError(t, err)
 			require.Len(t, got.Parts, want)
 		}
@@ -157,7 +158,7 @@ func TestFailingTimelinesLeaveTheDatabaseAvailable(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := newCluster(t)
 		for _, n := range m.all() {
-			_, err := n.Sessions(t.Context(), &session.Request{Find: new(session.Query)})
+			_, err := n.db.Timelines(t.Context(), &session.Request{Find: new(session.Query)})
 			require.ErrorContains(t, err, "limit")
 			require.Empty(t, n.Database().Problem)
 		}
@@ -171,7 +172,8 @@ func TestFailingTimelinesLeaveTheDatabaseAvailable(t *testing.T) {
 func TestTimelinesGoToNoNodeOutsideTheirPin(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := roomsOnly(t)
-		_, err := m.b.Sessions(t.Context(), &session.Request{Write: []session.Part{timelineOf("carol")}, Pins: []mesh.Pin{"elsewhere"}})
+		_, err := m.b.db.Timelines(t.Context(),
+			&session.Request{Write: []session.Part{timelineOf("carol")}, Pins: []mesh.Pin{"elsewhere"}})
 		require.ErrorContains(t, err, "outside the regions of a pinned room")
 		has, err := m.b.HasSessions(t.Context(), "carol")
 		require.NoError(t, err)

@@ -5,21 +5,25 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/services/calls/store"
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
-var someUsage = []store.UsageRow{{UsageKey: store.UsageKey{Day: "2026-12-01", Project: "shop", Region: "eu", Counter: "A"}, Used: store.Used{Pushes: 3}}}
+var someUsage = []sqldb.UsageRow{{
+	UsageKey: sqldb.UsageKey{Day: "2026-12-01", Project: "shop", Region: "eu", Counter: "A"},
+	Used:     sqldb.Used{Pushes: 3},
+}}
 
 func TestUsageGivesAMeshItsDatabase(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := roomsOnly(t)
-		require.False(t, m.b.HasDatabase())
-		_, err := m.b.Usage(t.Context(), &store.UsageRequest{Write: someUsage})
+		require.True(t, m.b.db.Unplaced())
+		_, err := m.b.db.Usage(t.Context(), &sqldb.UsageRequest{Write: someUsage})
 		require.NoError(t, err)
-		require.True(t, m.b.HasDatabase())
+		require.False(t, m.b.db.Unplaced())
 		for _, n := range m.all() {
-			out, err := n.Usage(t.Context(), &store.UsageRequest{Sum: &store.UsageQuery{From: "2026-12-01", To: "2026-12-01"}})
+			out, err := n.db.Usage(t.Context(),
+				&sqldb.UsageRequest{Sum: &sqldb.UsageQuery{From: "2026-12-01", To: "2026-12-01"}})
 			require.NoError(t, err)
 			require.Len(t, out.Sums, 1)
 			require.Equal(t, someUsage[0].Used, out.Sums[0].Used)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/services/calls"
 	"github.com/meridian-sfu/meridian/services/calls/store"
 	"github.com/meridian-sfu/meridian/services/calls/user"
@@ -26,7 +27,7 @@ func onBothEngines(t *testing.T, scenario func(*testing.T, *cluster)) {
 	})
 	t.Run("postgres", func(t *testing.T) {
 		database := testdb.Postgres(t)
-		require.NoError(t, calls.NewDatabase(t.Context(), calls.Config{Database: database}, "a", t.TempDir()))
+		require.NoError(t, db.Create(t.Context(), db.Config{Postgres: database, Dir: t.TempDir()}, "a"))
 		testbubble.Run(t, func(t *testing.T) {
 			// Without an RTT, because virtual time stands still while a node waits for a lock.
 			near := new(testdb.Distance)

@@ -20,11 +20,6 @@ const (
 	MaxDevices = 20 // one more replaces the one that was not used for the longest time
 )
 
-// MaxID was the limit of an ID in earlier releases.
-//
-// Deprecated: use MaxIDBytes.
-const MaxID = 128
-
 // User is a person, by the ID that the application gives.
 type User struct {
 	ID   string `json:"id"`
