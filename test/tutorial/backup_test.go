@@ -29,12 +29,14 @@ http: {listen: "%[2]s:7880", url: "ws://%[2]s:7880", tls: {mode: plain}, admin_t
 
 func aboutPostgres(section string) bool { return strings.Contains(section, "PostgreSQL") }
 
-// TestBackup follows docs/operations/backup.md on a mesh of two nodes that has users, a recording and a revoked token. Between the sections it
-// destroys what the next one has to bring back.
+// TestBackup follows backup.md, upgrade.md and database.md of docs/operations on a mesh of two nodes that has users, a
+// recording and a revoked token. Between the sections it destroys what the next one has to bring back.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	testneed.Programs(t, "curl", "tar", "setpriv", "runuser", "flock")
-	r := open(t, "operations/backup.md", func(section string) bool { return !aboutPostgres(section) })
+	r := open(t, "operations/backup.md", everySection)
+	upgrade := open(t, "operations/upgrade.md", everySection)
+	database := open(t, "operations/database.md", func(section string) bool { return !aboutPostgres(section) })
 	m := startMesh(t)
 	r.machines["laptop"] = m.laptop
 	m.addUser("alice")
@@ -82,13 +84,13 @@ func TestBackup(t *testing.T) {
 	for _, s := range []*server{m.us, m.eu} {
 		old[s] = s.running()
 		require.NoError(t, os.Symlink(testneed.Meridian(t), filepath.Join(s.home, "meridian")))
-		r.follow(s.machine, "Rolling upgrade")
+		upgrade.follow(s.machine, "Rolling upgrade")
 		m.together()
 		require.False(t, os.SameFile(old[s], s.running()), "the node runs the new program")
 	}
 	whole()
 	for _, s := range []*server{m.us, m.eu} {
-		r.follow(s.machine, "Rollback")
+		upgrade.follow(s.machine, "Rollback")
 		m.together()
 		require.True(t, os.SameFile(old[s], s.running()), "the node runs the old program")
 	}
@@ -111,7 +113,7 @@ func TestBackup(t *testing.T) {
 	m.us.run("lose the database", "systemctl stop meridian; rm -r /var/lib/meridian/calls; systemctl start meridian", "")
 	m.together()
 	m.us.until("the node says so", `meridian status --url "$NODE_URL"`, "…\n…the calls database is missing…\n…")
-	r.follow(m.us.machine, "Missing calls database")
+	database.follow(m.us.machine, "Missing calls database")
 	m.hasUser("alice", false)
 }
 
@@ -124,7 +126,7 @@ func TestMoveToPostgres(t *testing.T) {
 	m.eu.env = append(m.eu.env, "MERIDIAN_CALLS_DATABASE="+database)
 	m.eu.run("a running node is refused", "meridian calls copy --config /etc/meridian/meridian.yaml 2>&1 || echo refused", "…a node is running…\nrefused")
 
-	open(t, "operations/backup.md", aboutPostgres).follow(m.eu.machine, "Migrating from SQLite to PostgreSQL")
+	open(t, "operations/database.md", aboutPostgres).follow(m.eu.machine, "Migrating from SQLite to PostgreSQL")
 
 	db, err := store.Open(t.Context(), sqldb.Config{Postgres: database})
 	require.NoError(t, err)
