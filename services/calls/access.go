@@ -5,8 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -37,7 +36,7 @@ func callOf(room string) (id string, ok bool) {
 		return "", false
 	}
 	parsed, err := uuid.Parse(id)
-	return id, err == nil && parsed.Version() == 7 && parsed.String() == id
+	return id, err == nil && versionOf(parsed) == 7 && parsed.String() == id
 }
 
 // bearerOf describes the bearer of a token who has an identity in the room. Tokens from nodes of earlier releases name their user only in an attribute.

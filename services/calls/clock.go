@@ -4,8 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -23,17 +22,25 @@ const maxDraws = 32
 // the calls of one millisecond (RFC 9562 §5.7, §6.2).
 //
 // The home of the ID keeps a copy. It prefers an ID whose home is among some nodes that get the call anyway, which saves one recipient.
-func (dl *dialer) newIDLocked(readers []mesh.NodeID) (string, error) {
+func (dl *dialer) newIDLocked(readers []mesh.NodeID) string {
 	stamp := uint64(dl.clock.Now().UnixMilli()) << 12 // #nosec G115 -- after 1970
 	if stamp>>12 == dl.lastStamp>>12 {
 		stamp = dl.lastStamp + 1
 	}
 	dl.lastStamp = stamp
 	for draws := 1; ; draws++ {
-		id, err := uuid.NewRandom()
+		id := uuid.NewV4()
 		binary.BigEndian.PutUint64(id[:], stamp>>12<<16|7<<12|stamp&0xfff)
-		if text := id.String(); err != nil || draws == maxDraws || slices.Contains(readers, dl.cluster.Homes(text, 1)[0]) {
-			return text, err
+		if text := id.String(); draws == maxDraws || slices.Contains(readers, dl.cluster.Homes(text, 1)[0]) {
+			return text
 		}
 	}
+}
+
+// versionOf returns the version of a UUID (RFC 9562 §4.2).
+func versionOf(id uuid.UUID) byte { return id[6] >> 4 }
+
+// timeOf returns the time in a UUID of version 7.
+func timeOf(id uuid.UUID) time.Time {
+	return time.UnixMilli(int64(binary.BigEndian.Uint64(id[:]) >> 16))
 }

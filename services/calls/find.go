@@ -3,8 +3,7 @@ package calls
 import (
 	"context"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/services/calls/call"
@@ -66,7 +65,7 @@ func (rp *replicator) isYoung(id string) bool { return rp.startedWithin(id, sett
 
 func (rp *replicator) startedWithin(id string, d time.Duration) bool {
 	parsed, err := uuid.Parse(id)
-	return err == nil && rp.clock.Now().Sub(time.Unix(parsed.Time().UnixTime())).Abs() < d
+	return err == nil && rp.clock.Now().Sub(timeOf(parsed)).Abs() < d
 }
 
 // catchUp makes sure that this node has the latest version of a call, unless done returns true for an earlier one. A token or a push can be faster

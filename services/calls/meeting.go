@@ -289,8 +289,8 @@ func (lb *lobby) joinOrStart(ctx context.Context, l *store.Link, c command) (*ca
 func (lb *lobby) newMeetingID(first string) (string, error) {
 	lb.mu.Lock()
 	defer lb.mu.Unlock()
-	id, err := lb.dialer.newIDLocked([]mesh.NodeID{lb.home(first)})
-	if err != nil || lb.replicas.records.Own() >= maxCalls {
+	id := lb.dialer.newIDLocked([]mesh.NodeID{lb.home(first)})
+	if lb.replicas.records.Own() >= maxCalls {
 		return "", errOverloaded
 	}
 	return id, nil

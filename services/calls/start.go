@@ -9,8 +9,7 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls/call"
@@ -155,8 +154,8 @@ func (dl *dialer) create(who Who, r Request, request call.RequestID, known map[s
 	if err != nil {
 		return nil, err
 	}
-	id, err := dl.newIDLocked([]mesh.NodeID{dl.home(who.User), dl.home(r.To[0])})
-	if err != nil || dl.replicas.records.Own() >= maxCalls {
+	id := dl.newIDLocked([]mesh.NodeID{dl.home(who.User), dl.home(r.To[0])})
+	if dl.replicas.records.Own() >= maxCalls {
 		return nil, errOverloaded
 	}
 	caller := call.Invitee{User: who.User, Name: who.Name}

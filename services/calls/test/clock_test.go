@@ -1,10 +1,11 @@
 package test
 
 import (
+	"encoding/binary"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 )
 
@@ -28,7 +29,9 @@ func TestCallsKeepTheTimeOfTheMesh(t *testing.T) {
 				pushed := <-m.pushed
 				require.Equal(t, ring.Call.Of("bob").RingsUntil.Format(time.RFC3339Nano), pushed.Message["expires_at"])
 				require.InDelta(t, 10, pushed.TTL.Seconds(), 1)
-				require.WithinDuration(t, now, time.Unix(uuid.MustParse(c.ID).Time().UnixTime()), time.Second)
+				id := uuid.MustParse(c.ID)
+				stamped := time.UnixMilli(int64(binary.BigEndian.Uint64(id[:]) >> 16)) // RFC 9562 §5.7
+				require.WithinDuration(t, now, stamped, time.Second)
 				phone.close()
 
 				require.Equal(t, "tablet missed", m.nextPush())
