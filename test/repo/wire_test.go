@@ -151,7 +151,7 @@ func TestWireDocumentHasCurrentLimits(t *testing.T) {
 }
 
 func TestWireDocumentPointsToParsers(t *testing.T) {
-	links := regexp.MustCompile(`\]\(\.\./\.\./([^)]+)\)`).FindAllStringSubmatch(readWireDoc(t), -1)
+	links := regexp.MustCompile(`\]\(\.\./([^)]+)\)`).FindAllStringSubmatch(readWireDoc(t), -1)
 	require.NotEmpty(t, links)
 	for _, l := range links {
 		_, err := os.Stat(l[1])
