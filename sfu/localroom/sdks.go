@@ -7,7 +7,13 @@ import (
 	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
-// This file says how each SDK can move to another node. docs/apps/clients.md cites the lines of their sources.
+// This file says how each SDK can move to another node. It follows these lines of their sources at github.com/livekit:
+//
+//   - rust-sdks, livekit-ffi/v0.12.73: livekit/src/rtc_engine/mod.rs:826 (a second failure reconnects in full), and
+//     livekit-api/src/signal_client/signal_stream.rs:92 (it waits for the end of its old socket).
+//   - client-sdk-flutter, v2.11.0: lib/src/core/engine.dart:1447 and 1066.
+//   - client-sdk-android, v2.27.0: RTCEngine.kt:1231 and SignalClient.kt:325.
+//   - client-sdk-swift, 2.16.0: Sources/LiveKit/Core/Room+Engine.swift:366.
 
 // onRust are the SDKs that wrap the one for Rust.
 var onRust = []string{"rust", "node", "python"}
