@@ -101,7 +101,7 @@ type File struct {
 		OpenTokens bool `yaml:"open_tokens"`
 		// Lets a caller choose the address by which it is located, with the parameter `client_ip`. For development only.
 		AllowFakeAddress bool `yaml:"allow_fake_address"`
-		// Serves the [metrics](metrics.md) at `/metrics`, to anyone.
+		// Serves the [metrics](metrics.md) at `/metrics`. Public addresses and proxies need the admin token.
 		Metrics *bool      `yaml:"metrics"`
 		TLS     tlsSection `yaml:"tls"`
 	} `yaml:"http"`
