@@ -18,7 +18,7 @@ const maxControlBytes = 32 << 10
 
 var (
 	errVersion   = errors.New("cascade: peer speaks no common version")
-	errOutdated  = errors.New("cascade: the node runs a release before 0.2: upgrade it to 0.2 first, then to 0.3, then to this release")
+	errOutdated  = errors.New("cascade: the node runs a release before 0.4: upgrade all nodes to 0.4 first")
 	errHandshake = errors.New("cascade: invalid answer to Hello")
 )
 

@@ -57,9 +57,8 @@ type Cluster struct {
 	view  atomic.Pointer[view]
 	wake  chan struct{}
 
-	relist    atomic.Bool // Deps.Members has changed.
-	listEvery time.Duration
-	kept      map[mesh.NodeID]func() // links to the neighbours; owned by Run
+	relist atomic.Bool            // Deps.Members has changed.
+	kept   map[mesh.NodeID]func() // links to the neighbours; owned by Run
 
 	witness  *Method[sighting, sighting]
 	requests requestMetric
@@ -84,28 +83,14 @@ type Cluster struct {
 func NewIncarnation() uint64 { return rand.Uint64() | 1 } // #nosec G404 -- it is no secret
 
 // New returns a cluster that knows no other members until it runs. Call it before the network runs.
-func New(deps Deps, log *slog.Logger) *Cluster { return newCluster("cluster", deps, listInterval, log) }
-
-// NewPrivate returns a cluster for one feature alone, which has to run it. It serves programs that give a feature a network and its members, which
-// is deprecated. members may be nil.
-func NewPrivate(feature string, net Network, members func() []mesh.NodeID, quorum func() bool, log *slog.Logger) *Cluster {
-	return newCluster("cluster."+feature, Deps{Net: net, Incarnation: NewIncarnation(), Quorum: quorum, Members: func() (list []mesh.NodeInfo) {
-		if members != nil {
-			for _, id := range members() {
-				list = append(list, mesh.NodeInfo{ID: id})
-			}
-		}
-		return list
-	}}, 0, log)
-}
-
-func newCluster(name string, deps Deps, listEvery time.Duration, log *slog.Logger) *Cluster {
+func New(deps Deps, log *slog.Logger) *Cluster {
 	c := &Cluster{deps: deps, self: deps.Net.NodeID(), log: log, wake: make(chan struct{}, 1), peers: map[mesh.NodeID]*peer{}}
 	c.requests, c.messages = newRequestMetric(deps.Metrics), newMessageMetric(deps.Metrics)
-	c.listEvery, c.kept, c.watched, c.ring = listEvery, map[mesh.NodeID]func(){}, map[*peer]bool{}, newRing()
+	c.kept, c.watched, c.ring = map[mesh.NodeID]func(){}, map[*peer]bool{}, newRing()
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.view.Store(newView([]mesh.NodeID{c.self}))
-	c.probe = NewMethod(c.Service(name, Limits{RequestBytes: 1 << 10, AnswerBytes: 1 << 10, Parallel: 16}), "probe", goneAfter, c.answerProbe)
+	limits := Limits{RequestBytes: 1 << 10, AnswerBytes: 1 << 10, Parallel: 16}
+	c.probe = NewMethod(c.Service("cluster", limits), "probe", goneAfter, c.answerProbe)
 	c.witness = NewMethod(c.probe.service, "witness", goneAfter, c.answerWitness)
 	return c
 }
@@ -137,7 +122,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 		now := time.Now()
-		relist := c.relist.Swap(false) || now.Sub(listed) >= c.listEvery
+		relist := c.relist.Swap(false) || now.Sub(listed) >= listInterval
 		if relist {
 			listed = now
 		}

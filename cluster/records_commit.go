@@ -132,10 +132,7 @@ func (r *Records[V]) hasStored(ctx context.Context, node mesh.NodeID, head Head)
 		return false
 	}
 	found, err := r.stored.Call(ctx, node, &pb.Find{Place: head.Key})
-	if err != nil {
-		return errors.Is(err, ErrUnknown) // Release 0.3 lacks the method, and keeps its copies in memory.
-	}
-	return r.takeFound(node, found, false).includes(head)
+	return err == nil && r.takeFound(node, found, false).includes(head)
 }
 
 // takeFound takes the version in an answer of answerStored, and returns its head. It takes a record that this node lacks, and may

@@ -79,6 +79,7 @@ func info(id mesh.NodeID) mesh.NodeInfo {
 	return mesh.NodeInfo{
 		ID: id, Region: "eu-west", Zone: "a", ClientURL: "wss://" + string(id) + ".example.org",
 		Latitude: 50.25, Longitude: -8.5, Version: "1.2.3", Load: mesh.Load{CPU: 0.5, Capacity: 100},
+		Protocol: mesh.Protocol,
 	}
 }
 

@@ -16,13 +16,13 @@ type refusal struct {
 	at   time.Time
 }
 
-// checkRelease refuses a node of a release before 0.3, which announces no incarnation. Programs that set none themselves accept it.
+// checkRelease refuses another node that is too old for one mesh with this one.
 func (g *Gossip) checkRelease(n mesh.NodeInfo) error {
-	if self := g.self.Load(); n.Incarnation != 0 || self == nil || self.Incarnation == 0 {
+	if n.Protocol >= mesh.MinProtocol || n.ID == g.self.Load().ID {
 		return nil
 	}
-	err := fmt.Errorf("node %s (version %q) runs release 0.2 or an earlier one, which does not work in one mesh with this release: "+
-		"upgrade all nodes to 0.3 first, and then to this release (docs/reference/releases.md)", n.ID, n.Version)
+	err := fmt.Errorf("node %s (version %q) runs a release before 0.4, which does not work in one mesh with this one: "+
+		"upgrade all nodes to 0.4 first, and then to this release (docs/reference/releases.md)", n.ID, n.Version)
 	g.refused.Store(&refusal{n.ID, err, time.Now()})
 	return err
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -33,7 +32,7 @@ func (c *Config) NewCallsDatabase(ctx context.Context) error {
 }
 
 func (n *Node) buildDatabase(prometheus.Registerer) error {
-	raft := &databaseRaft{group: n.ownership, members: n.gossip.Members}
+	raft := &databaseRaft{group: n.ownership}
 	n.db = db.New(n.cfg.database(), db.Deps{
 		Cluster: n.cluster, Raft: raft, Joined: n.readiness.joinedMesh, ClockBehind: n.members.clockBehind,
 		ErasedAt: func(p mesh.Project, user string) time.Time { return n.calls.Tombstones().ErasedAt(p, user) },
@@ -45,8 +44,7 @@ const databaseKeyPrefix = "calls/"
 
 // databaseRaft gives the database and its users their records in the ownership group.
 type databaseRaft struct {
-	group   *raft.Ownership
-	members func() []mesh.NodeInfo
+	group *raft.Ownership
 
 	mu      sync.Mutex
 	view    *db.RaftView    // guarded by mu; nil before the first call
@@ -84,9 +82,4 @@ func (r *databaseRaft) Put(ctx context.Context, key string, record db.RaftRecord
 		return false, nil
 	}
 	return err == nil, err
-}
-
-// Mixed implements db.Raft.
-func (r *databaseRaft) Mixed() bool {
-	return slices.ContainsFunc(r.members(), func(m mesh.NodeInfo) bool { return m.Protocol == 0 })
 }

@@ -93,7 +93,7 @@ func TestOutdatedReleaseIsRefused(t *testing.T) {
 			require.NoError(t, <-ran)
 			time.Sleep(time.Second)
 			require.EqualValues(t, cascadepb.CloseReason_CLOSE_REASON_VERSION, o.all(oldClose)[0].ints[1])
-			require.Equal(t, 1, strings.Count(log.String(), "upgrade it to 0.2 first"), log.String())
+			require.Equal(t, 1, strings.Count(log.String(), "upgrade all nodes to 0.4 first"), log.String())
 		})
 	}
 }

@@ -41,7 +41,7 @@ func (c *Config) engine() sqldb.Config {
 // Deps has what the database needs of its node. Only Dial may block.
 type Deps struct {
 	Cluster     *cluster.Cluster
-	Raft        Raft                 // nil if outdated copies of the database may go unnoticed
+	Raft        Raft
 	Joined      func() bool          // whether the node has been part of its mesh since it started
 	ClockBehind func() time.Duration // see cluster.Clock; may be nil
 
@@ -61,7 +61,6 @@ type DB struct {
 	raft    Raft
 	clock   cluster.Clock
 	bulk    *Router[bulkRequest, bulkResponse]
-	legacy  atomic.Pointer[Legacy]
 
 	ctx      context.Context //nolint:containedctx // of opening files; ends with Run
 	stop     func()
@@ -95,9 +94,6 @@ func New(cfg Config, deps Deps, log *slog.Logger) *DB {
 		cfg: cfg, deps: deps, log: log, cluster: deps.Cluster, self: deps.Cluster.Self(), raft: deps.Raft, clock: cluster.Clock{Measure: deps.ClockBehind},
 		placed: make(chan struct{}, 1), reopened: make(chan struct{}, 1), claiming: wait.NewMutex(), checkpointing: wait.NewMutex(),
 		known: p, saved: p, interimSeen: time.Now(),
-	}
-	if d.raft == nil {
-		d.raft = newLocalRaft()
 	}
 	d.ctx, d.stop = context.WithCancel(context.Background())
 	d.interimFile = newInterimFile(d)

@@ -34,7 +34,7 @@ func (d *DB) hostOrCandidate(ctx context.Context) (mesh.NodeID, error) {
 		}
 	}
 	node := d.TimelinesNode()
-	if d.Host() == "" && d.member(node).Ephemeral && !d.raft.Mixed() {
+	if d.Host() == "" && d.member(node).Ephemeral {
 		node = d.firstMember()
 	}
 	return node, nil
@@ -54,12 +54,11 @@ func (d *DB) Maintains() bool {
 	return d.Host() == d.self || d.IsPostgres() && d.firstMember() == d.self
 }
 
-// firstMember returns the first member by name that is not known to be silent. Ephemeral ones come last, unless a node of release 0.3
-// has to make the same choice.
+// firstMember returns the first member by name that is not known to be silent. Ephemeral ones come last.
 func (d *DB) firstMember() mesh.NodeID {
 	members := d.cluster.MemberIDs()
 	fixed := func(id mesh.NodeID) bool { return !d.member(id).Ephemeral && d.answers(id) }
-	if i := slices.IndexFunc(members, fixed); i >= 0 && !d.raft.Mixed() {
+	if i := slices.IndexFunc(members, fixed); i >= 0 {
 		return members[i]
 	}
 	return members[slices.IndexFunc(members, d.answers)]

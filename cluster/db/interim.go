@@ -81,16 +81,12 @@ func (d *DB) claimInterim(ctx context.Context) error {
 	if !d.mayClaimInterim() {
 		return nil
 	}
-	if err := d.askLastRelease(ctx); err != nil {
-		return err
-	}
 	err := d.place(ctx, func(p *Placement) {
 		if d.mayClaimInterim() {
 			p.Interim = host{d.self, slices.MaxFunc([]time.Time{d.now(), p.Interim.Since.Add(time.Millisecond)}, time.Time.Compare)}
 		}
 	})
 	if d.isInterim() {
-		d.tellLastRelease()
 		d.log.Info("this node keeps the timelines of sessions", "file", d.interimFile.name)
 	}
 	return err

@@ -63,8 +63,7 @@ func (p Placement) merge(o Placement) Placement {
 	return p
 }
 
-// Placed reports whether the mesh has had a database, or has chosen the node for one. A host must not set Had: one of release 0.3 announces
-// itself first, and creates its file only if no node then answers with Had.
+// Placed reports whether the mesh has had a database, or has chosen the node for one.
 func (p Placement) Placed() bool { return p.Had || p.Host.Node != "" }
 
 // outdates reports whether the placement names a later file, or a later checkpoint of the same one.

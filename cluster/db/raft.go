@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -22,8 +20,6 @@ type Raft interface {
 	View() *RaftView
 	// Put stores a record, unless the group has a later version, or the same one with other data. It reports whether it has.
 	Put(ctx context.Context, key string, r RaftRecord) (stored bool, err error)
-	// Mixed reports whether a member runs release 0.3, whose calls neither read nor write Raft.
-	Mixed() bool
 }
 
 // RaftView is an immutable copy of the records of the database and its users.
@@ -62,24 +58,4 @@ func ChangeRecord(ctx context.Context, raft Raft, key string, change func(data s
 			return nil
 		}
 	}
-}
-
-// localRaft keeps the records in this node's memory. Nodes then exchange the placement as those of release 0.3 do.
-type localRaft struct{ view atomic.Pointer[RaftView] }
-
-func newLocalRaft() *localRaft {
-	r := new(localRaft)
-	r.view.Store(&RaftView{Records: map[string]RaftRecord{}, CaughtUp: true})
-	return r
-}
-
-func (r *localRaft) View() *RaftView { return r.view.Load() }
-
-func (*localRaft) Mixed() bool { return true }
-
-func (r *localRaft) Put(_ context.Context, key string, record RaftRecord) (bool, error) {
-	old := r.View()
-	next := &RaftView{Records: maps.Clone(old.Records), CaughtUp: true}
-	next.Records[key] = record
-	return record.Version > old.Records[key].Version && r.view.CompareAndSwap(old, next), nil
 }

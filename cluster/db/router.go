@@ -76,7 +76,7 @@ func (r *Router[Q, A]) ask(ctx context.Context, node mesh.NodeID, q *Q) (*answer
 	}
 	a, err := r.method.Call(ctx, node, &asked)
 	if err == nil {
-		r.db.LearnFrom(a.Placement)
+		r.db.learn(a.Placement)
 	}
 	return a, err
 }

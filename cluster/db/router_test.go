@@ -1,6 +1,7 @@
 package db
 
 import (
+	"context"
 	"encoding/json"
 	"log/slog"
 	"testing"
@@ -28,6 +29,13 @@ func TestMessagesKeepTheirJSON(t *testing.T) {
 	same(`{"database":{"unconfirmed":true,"sessions":{},"usage":{}},"problem":"full",`+placed+`}`, new(answer[bulkResponse]))
 }
 
+// noQuorum is a Raft group that takes no record.
+type noQuorum struct{}
+
+func (noQuorum) View() *RaftView { return &RaftView{CaughtUp: true} }
+
+func (noQuorum) Put(context.Context, string, RaftRecord) (bool, error) { return false, errNotCaughtUp }
+
 // No request of another node crashes this one.
 func FuzzRequests(f *testing.F) {
 	for _, seed := range []string{usageRequest, timelinesRequest, `{}`, `{"database":{}}`, `{"database":{"sessions":{"write":[{}]}}}`} {
@@ -39,7 +47,7 @@ func FuzzRequests(f *testing.F) {
 		if json.Unmarshal([]byte(text), &q) != nil {
 			return
 		}
-		d := New(Config{Dir: dir}, Deps{Cluster: clustertest.Alone("a"), Joined: no}, log)
+		d := New(Config{Dir: dir}, Deps{Cluster: clustertest.Alone("a"), Raft: noQuorum{}, Joined: no}, log)
 		d.stop() // No file is opened.
 		a, err := d.bulk.answer(t.Context(), "b", &q)
 		require.NoError(t, err)

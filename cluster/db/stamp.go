@@ -71,7 +71,7 @@ func (d *DB) openPostgres(ctx context.Context, cfg sqldb.Config) (sqldb.Engine, 
 	had := d.Placement().Placed() // Later news may be of a database that another node has just created.
 	engine, err := sqldb.Open(ctx, cfg)
 	if errors.Is(err, sqldb.ErrMissing) && !had {
-		if err := cmp.Or(d.awaitCaughtUp(ctx), d.askLastRelease(ctx)); err != nil {
+		if err := d.awaitCaughtUp(ctx); err != nil {
 			return nil, err
 		}
 		cfg.Create = !d.Placement().Placed()
@@ -85,11 +85,6 @@ func (d *DB) openPostgres(ctx context.Context, cfg sqldb.Config) (sqldb.Engine, 
 
 // beginSQLite creates the first file of a mesh.
 func (d *DB) beginSQLite(ctx context.Context, file string) error {
-	if !d.Placement().Placed() {
-		if err := d.askLastRelease(ctx); err != nil {
-			return err
-		}
-	}
 	switch {
 	case d.Placement().Placed():
 		return sqldb.ErrMissing
@@ -118,7 +113,6 @@ func (d *DB) register(ctx context.Context, engine sqldb.Engine) (sqldb.Stamp, er
 			p.Host, p.Checkpoint, p.Had = host{d.self, since}, stamp.Checkpoint, true
 		}
 	})
-	d.tellLastRelease()
 	return stamp, err
 }
 

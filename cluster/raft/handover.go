@@ -71,10 +71,6 @@ func (o *Ownership) mayStop(ctx context.Context, r *raft.Raft, leader mesh.NodeI
 	if err != nil || g.leader != leader {
 		return false
 	}
-	if resp.GetGroup().GetLastLogTerm() == 0 { // A leader of release 0.3 acts on gossip alone, and may leave the seat where it is.
-		ephemeral := slices.ContainsFunc(o.deps.Members(), func(m mesh.NodeInfo) bool { return m.ID == o.self && m.Ephemeral })
-		return !ephemeral || !slices.Contains(g.voters, o.self)
-	}
 	return !resp.GetHandingOver()
 }
 

@@ -162,7 +162,6 @@ func (o *Ownership) followPeer(ctx context.Context, r *raft.Raft, peer mesh.Node
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	patience := max(o.silence(), o.cfg.RequestTimeout) // the first frame takes more than one round trip
 	whole := newWhole()
-	var sent uint64 // index in the previous heartbeat: all changes up to it precede the next one
 	for ctx.Err() == nil && !o.usable(r) && o.clusterID() == cluster {
 		f := &ownershippb.WatchFrame{}
 		err := errors.Join(s.SetReadDeadline(time.Now().Add(patience)), meshnet.ReadMessage(s, maxFrameBytes, f))
@@ -176,8 +175,6 @@ func (o *Ownership) followPeer(ctx context.Context, r *raft.Raft, peer mesh.Node
 		}
 		if g := f.GetGroup(); g != nil {
 			o.setRemote(g)
-			o.view.apply(cluster, batch{changes: []change{{index: sent}}}) // release 0.3 sends no frame for a command without effect
-			sent = g.GetIndex()
 		}
 		b, err := batchFromFrame(f, whole)
 		if err != nil {

@@ -179,9 +179,7 @@ func idsFromStrings(in []string, limit int) []mesh.NodeID {
 func groupFromProto(m *ownershippb.Group) groupInfo {
 	g := groupInfo{term: m.GetTerm(), voters: idsFromStrings(m.GetVoters(), 2*maxVoters)}
 	slices.Sort(g.voters)
-	if g.asOf = (position{m.GetVotersTerm(), m.GetVotersIndex()}); g.asOf.term == 0 { // release 0.3
-		g.asOf = position{m.GetTerm(), m.GetLastLogIndex()}
-	}
+	g.asOf = position{m.GetVotersTerm(), m.GetVotersIndex()}
 	if id, err := mesh.ParseNodeID(m.GetLeader()); err == nil {
 		g.leader = id
 	}

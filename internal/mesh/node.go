@@ -2,10 +2,13 @@ package mesh
 
 import "net/netip"
 
-// Protocol is what nodes of this release announce. It grows when others have to know what a node can do. Release 0.3 has 0.
-// From 2, a node knows ingresses and HLS in fragmented MP4.
-// From 3, it copies the legs of recordings, and knows links that record.
-const Protocol = 3
+const (
+	// Protocol is what nodes of this release announce. It grows when others have to know what a node can do.
+	// From 3, a node copies the legs of recordings, and knows links that record.
+	Protocol = 3
+	// MinProtocol is that of release 0.4, the oldest that works in one mesh with this one.
+	MinProtocol = 2
+)
 
 // NodeInfo is what a node announces about itself through gossip. Encoded, it has at most 512 bytes.
 type NodeInfo struct {

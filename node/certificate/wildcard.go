@@ -93,7 +93,7 @@ func (o *orders) leftToPeers(ctx context.Context) (pause time.Duration, left boo
 	q := &inquiry{o.acme.subject(), mgr.issued()}
 	offers := p.ask(ctx, false, q)
 	yields := p.ephemeral && len(offers) > 0
-	if p.ephemeral && !yields { // The fixed nodes run an earlier release.
+	if p.ephemeral && !yields { // No fixed node answers.
 		offers = p.ask(ctx, true, q)
 	}
 	for _, other := range offers {

@@ -16,11 +16,8 @@ import (
 
 // This file has the requests of hosts, who are known to have the right to the room.
 
-// The values of mesh.Protocol from which nodes know viewers, and Link.Record.
-const (
-	protocol       = 2
-	recordProtocol = 3
-)
+// recordProtocol is the mesh.Protocol from which nodes know Link.Record.
+const recordProtocol = 3
 
 // Create makes a link to the room of a token. The room need not be open.
 func (s *Service) Create(ctx context.Context, by *token.Claims, t Terms) (*Status, error) {
@@ -31,9 +28,6 @@ func (s *Service) Create(ctx context.Context, by *token.Claims, t Terms) (*Statu
 	}
 	l.Maker = makerOf(by)
 	for _, m := range s.deps.Cluster.Members() {
-		if m.Protocol < protocol { // It would let in any number of viewers, and give them everybody's media.
-			return nil, httpapi.Coded(http.StatusConflict, "not_upgraded", "node "+string(m.ID)+" has a release without broadcasts", "upgrade all nodes")
-		}
 		if l.Record && m.Protocol < recordProtocol {
 			text := "node " + string(m.ID) + " has a release whose links cannot record"
 			return nil, httpapi.Coded(http.StatusConflict, "not_upgraded", text, "upgrade all nodes, or start a recording yourself")

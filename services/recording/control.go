@@ -33,9 +33,6 @@ func (s *Service) CanServe(q *Request) error {
 	if err == nil && (q.Kind != OfSource && q.Kind != EachSource || q.live()) {
 		err = s.canCompose(&q.Job)
 	}
-	if err == nil && q.Job.Fragmented() {
-		err = s.canFragment()
-	}
 	return err
 }
 

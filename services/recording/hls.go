@@ -20,11 +20,7 @@ import (
 //
 // They are outside the recording's folder, so that a bucket can open them to a CDN without the sources.
 
-const (
-	hlsFolder = ".hls"
-	// hlsProtocol is the mesh.Protocol from which nodes know compose.FragmentedHLS.
-	hlsProtocol = 2
-)
+const hlsFolder = ".hls"
 
 // The origins from which a CDN fetches HLS.
 const (
@@ -72,16 +68,6 @@ func (c *Config) validateHLS(bad func(format string, args ...any)) {
 	if h.MaxMbps < 1 || h.MaxMbps > 100_000 {
 		bad("hls.max_mbps: must be between 1 and 100000, not %d", h.MaxMbps)
 	}
-}
-
-// canFragment refuses HLS for a CDN while a node that does not know it could take the recording over, and fail.
-func (s *Service) canFragment() error {
-	for _, m := range s.cluster.Members() {
-		if m.Protocol < hlsProtocol && m.ID != s.self {
-			return fail(ErrState, "HLS in fragmented MP4 needs all nodes upgraded, and node %s has an earlier release: upgrade it, or ask for MPEG-TS", m.ID)
-		}
-	}
-	return nil
 }
 
 // withDirectory gives an output of HLS for a CDN, whose paths are placed, a directory that nobody can guess. Playlists that the

@@ -73,14 +73,8 @@ func (m *testMesh) withHLS(start func() (Recording, error)) (Recording, putHLS, 
 	}
 }
 
-func TestLiveHLSIsStartedOnceAndNotBesideAnEarlierRelease(t *testing.T) {
+func TestLiveHLSIsStartedOnce(t *testing.T) {
 	inMeshOf(t, "abc", withoutComposer(func(*Config) {}), func(t *testing.T, m *testMesh) {
-		m.announceProtocol(1, "c")
-		_, _, err := m.a.In(mesh.DefaultProject).LiveHLS(t.Context(), "r")
-		require.ErrorIs(t, err, ErrState)
-		require.ErrorContains(t, err, "node c has an earlier release")
-
-		m.announceProtocol(mesh.Protocol, "c")
 		r, _, _ := m.linkHLS()
 		again, playlist, err := m.c.In(mesh.DefaultProject).LiveHLS(t.Context(), "r")
 		require.NoError(t, err)

@@ -110,13 +110,12 @@ func merge(results []cluster.Result[listing]) (_ []Recording, deleted map[string
 			deleted[id] = true
 		}
 		for _, r := range result.Answer.List {
-			deleted[r.ID] = deleted[r.ID] || r.deleted() // Release 0.3 lists a tombstone like a recording.
 			if old, ok := latest[r.ID]; !ok || r.supersedes(&old) {
 				latest[r.ID] = r
 			}
 		}
 	}
-	// Release 0.3 deletes without a tombstone, which a copy may have missed.
+	// A stored copy may be of a recording that release 0.3 has deleted, without a tombstone.
 	maps.DeleteFunc(latest, func(id string, r Recording) bool { return deleted[id] || r.Ended() && hasNone[r.Node] })
 	list := slices.AppendSeq(make([]Recording, 0, len(latest)), maps.Values(latest))
 	slices.SortFunc(list, func(a, b Recording) int { return strings.Compare(b.Position(), a.Position()) })

@@ -23,7 +23,7 @@ import (
 //	so is the beginning of a later room  │ likewise, if Deps.Ended names it once
 
 const (
-	// willsURL stands for the queue of a project's wills. Release 0.3 has no such receiver, and takes none of its events.
+	// willsURL stands for the queue of a project's wills.
 	willsURL  = "wills:"
 	willsHost = "(wills)"
 

@@ -156,8 +156,8 @@ func (r *room) rejoined(reason int32) bool {
 	return reason == ReasonRoomClosed && r.peopleHereLocked(time.Now())
 }
 
-// endLate handles an end announced by the previous owner, whose entry has already been deleted. With tombstones, endIfDeleted has dealt with it,
-// unless that owner is of release 0.3.
+// endLate handles an end announced by the previous owner, whose entry has already been deleted.
+// If the room has a tombstone, endIfDeleted has dealt with it.
 func (r *room) endLate(reason int32) {
 	switch {
 	case r.over(), r.d.arbiter.Deleted(r.claim.released.ID):

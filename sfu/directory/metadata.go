@@ -28,11 +28,6 @@ func (d *Directory) awaitMetadata(ctx context.Context, m mesh.Room) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
-	if m.Owner == "" { // The room was provisional on a node of release 0.3, and its entry will name the owner.
-		d.awaitSaved(ctx, m)
-		o, _ := d.deps.Owners.Lookup(m.Name)
-		m.Owner = o.Node
-	}
 	if m.Owner == d.self {
 		d.find(m.Name).confirmEdges(ctx)
 	} else if m.Owner != "" {

@@ -114,19 +114,3 @@ func TestParticipantMovesFromDeadOwner(t *testing.T) {
 		})
 	}
 }
-
-// The IDs of events depend on it, and a node of release 0.3 does not report it.
-func TestFirstNodeIsKeptAcrossMoves(t *testing.T) {
-	withCluster(t, abc, func(c *testMesh) {
-		for i, id := range abc {
-			h, _ := c.nodes[id].Open(c.t.Context(), call, mesh.Room{})
-			for version := range uint32(2) {
-				h.Put(c.nodes[id].participant("alice", uint32(i)*MoveVersions+version+1))
-				c.pass(time.Second)
-			}
-		}
-		_, people, _ := c.nodes["a"].Owned(call)
-		require.Len(t, people, 1)
-		require.Equal(t, []mesh.NodeID{"a", "c"}, []mesh.NodeID{people[0].FirstNode, people[0].Node})
-	})
-}

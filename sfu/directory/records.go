@@ -1,7 +1,6 @@
 package directory
 
 import (
-	"cmp"
 	"maps"
 	"time"
 
@@ -42,9 +41,7 @@ func (r *room) upsert(node mesh.NodeID, p mesh.Participant) {
 	if r.currentRole() == RoleOwner && !r.sequencer.admit(node, p) {
 		return
 	}
-	p.FirstNode = cmp.Or(present.FirstNode, p.FirstNode) // Nodes of release 0.3 neither set it nor pass it on.
 	if moves {
-		p.FirstNode = cmp.Or(r.roster.Records[from][p.ID].FirstNode, p.FirstNode, from)
 		r.leaveNode(from, node, p)
 	}
 	r.mu.Lock()

@@ -86,8 +86,5 @@ func (g *Registry) MediaFor(_ mesh.NodeID, room mesh.RoomName, id mesh.SourceID)
 	if s.media == nil || s.room != room {
 		return nil, false
 	}
-	if !g.allSendNotices() {
-		g.subscribedElsewhere(id)
-	}
 	return s.media, true
 }

@@ -2,7 +2,6 @@ package localroom
 
 import (
 	"context"
-	"slices"
 
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -52,10 +51,4 @@ func (g *Registry) subscribedElsewhere(id mesh.SourceID) {
 	if s := g.media.get(id); s.media != nil {
 		g.toRoom(s.room, func(r *Room) { r.apply(r.state.RemoteSubscriber(id)) })
 	}
-}
-
-// allSendNotices reports whether every node sends a subscribedNotice. Those of release 0.3 do not, so beside them a pull has to count as one.
-func (g *Registry) allSendNotices() bool {
-	c := g.deps.Cluster
-	return c != nil && !slices.ContainsFunc(c.Members(), func(n mesh.NodeInfo) bool { return n.Protocol == 0 && n.ID != g.cfg.Node })
 }

@@ -8,7 +8,7 @@
 // form that takes only some permissions from those tokens (participants.go).
 //
 // Raft makes a revocation last, and the message to the members makes it act without a quorum. A node commits whatever it knows and Raft lacks. Its
-// file has the list for backups, and for release 0.3, whose nodes ask others for what they lack (exchange.go).
+// file has the list for backups. A node that starts asks a partner for what Raft may still lack (exchange.go).
 //
 // # Entry points
 //

@@ -52,7 +52,7 @@ func DefaultConfig() Config { return Config{Interval: 10 * time.Second, Timeout:
 // Deps holds the functions of the node that a Store uses. They are called concurrently.
 type Deps struct {
 	Cluster *cluster.Cluster
-	// Table makes revocations last. Without it they are only in the files, and another node is asked for them every Config.Interval.
+	// Table makes revocations last.
 	Table   Table
 	Changed func() // called after revocations were added: participants who have joined with such a token have to leave
 }
@@ -130,24 +130,21 @@ func (s *Store) Revoke(ctx context.Context, room mesh.RoomName, who mesh.Identit
 func (s *Store) publish(ctx context.Context, news ...record) error {
 	if s.checkRoom(news) != nil {
 		floors := s.floorsFor(news[0].key.project(), time.Now())
-		_ = s.add(floors) // A floor always fits, and a disk that fails is reported below.
+		_ = s.add(floors) // A floor always fits.
 		if err := s.checkRoom(news); err != nil {
 			return err
 		}
 		news = append(floors, news...)
 	}
-	var missing []mesh.NodeID
-	if err := s.add(news); errors.Is(err, ErrFull) {
+	if err := s.add(news); err != nil {
 		return err
-	} else if err != nil {
-		s.log.Error("revocation not saved", "err", err)
-		missing = append(missing, s.cluster.Self())
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	committed := make(chan error, 1)
 	go func() { committed <- s.commitAll(ctx, news) }()
 	others := slices.DeleteFunc(s.cluster.MemberIDs(), func(id mesh.NodeID) bool { return id == s.cluster.Self() })
+	var missing []mesh.NodeID
 	for _, r := range s.tell(ctx, others, news) {
 		s.log.Warn("revocation not confirmed", "node", string(r.Node), "err", r.Err)
 		missing = append(missing, r.Node)
@@ -192,15 +189,13 @@ func (s *Store) count(k key, change int) {
 	}
 }
 
-// add adds revocations, and returns when they are in the file.
+// add adds revocations, and writes them to the file. Its only error is ErrFull.
 func (s *Store) add(list []record) error {
 	s.storing.Lock()
 	news, err := s.take(list)
 	if len(news) > 0 || s.unsaved {
 		failedBefore := s.unsaved
-		if unsaved := s.save(news); s.deps.Table == nil {
-			err = errors.Join(err, unsaved)
-		} else if unsaved != nil && !failedBefore {
+		if unsaved := s.save(news); unsaved != nil && !failedBefore {
 			s.log.Warn("revocations not saved to their file, so backups of this node lack them", "err", unsaved)
 		}
 	}
@@ -256,9 +251,8 @@ func (s *Store) takeLocked(list []record, floors bool) (news []record, err error
 		}
 		s.before[r.key] = r.before
 		s.digests[r.key[0]] += r.digest()
-		if news = append(news, r); s.deps.Table != nil {
-			s.uncommitted[r.key] = r.before
-		}
+		news = append(news, r)
+		s.uncommitted[r.key] = r.before
 	}
 	return news, err
 }
@@ -290,15 +284,12 @@ func (s *Store) Run(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	s.fetchFromPartner(ctx) // Nodes of release 0.3 put nothing into the table.
+	s.fetchFromPartner(ctx) // It may have some that the table still lacks, as after a restore.
 	close(s.caughtUp)
 	for {
 		_ = s.add(nil) // writes what the disk has refused; logged when it happened
 		if s.commitRest(ctx); !wait.For(ctx, s.cfg.Interval) {
 			return nil
-		}
-		if s.deps.Table == nil {
-			s.fetchFromPartner(ctx)
 		}
 	}
 }

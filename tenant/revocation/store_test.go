@@ -82,9 +82,12 @@ type node struct {
 	stop    func()
 }
 
-func (c *stores) start(id mesh.NodeID) *node {
-	p := c.Add(id)
-	return c.run(id, p, Deps{Cluster: p.Cluster})
+func (c *stores) start(id mesh.NodeID) *node { return c.startWithTable(id, true) }
+
+// startFromFile starts a node after the loss of the table.
+func (c *stores) startFromFile(id mesh.NodeID) *node {
+	clear(c.values)
+	return c.start(id)
 }
 
 func (c *stores) run(id mesh.NodeID, p *clustertest.Node, deps Deps) *node {
@@ -131,6 +134,7 @@ func TestRevocationsReachEveryNode(t *testing.T) {
 		}
 
 		away.process.Cut(a.process, b.process)
+		away.process.NoQuorum.Store(true)
 		began := time.Now()
 		err := b.Revoke(c.t.Context(), "r", "bob", issued.Add(time.Second))
 		var missing *UnconfirmedError
@@ -143,6 +147,8 @@ func TestRevocationsReachEveryNode(t *testing.T) {
 		require.True(t, a.Revoked("r", "bob", issued))
 		require.False(t, away.Revoked("r", "bob", issued))
 		c.Switch.Heal()
+		away.process.NoQuorum.Store(false)
+		c.announce()
 		time.Sleep(15 * time.Second)
 		require.True(t, away.Revoked("r", "bob", issued))
 		require.EqualValues(t, 2, away.changes.Load())
@@ -153,7 +159,7 @@ func TestRevocationsReachEveryNode(t *testing.T) {
 	})
 }
 
-// Revocations survive a restart of all nodes.
+// The file has all revocations, as a backup needs it.
 func TestRevocationsAreKept(t *testing.T) {
 	withCluster(t, func(c *stores) {
 		issued := time.Now()
@@ -170,17 +176,17 @@ func TestRevocationsAreKept(t *testing.T) {
 		_, err = f.WriteString("written in part")
 		require.NoError(t, errors.Join(err, f.Close()))
 
-		a = c.start("a")
+		a = c.startFromFile("a")
 		require.True(t, a.Revoked("r", "alice", issued.Add(148*time.Second)))
 		require.False(t, a.Revoked("r", "alice", issued.Add(149*time.Second)))
 		require.NoError(t, a.Revoke(c.t.Context(), "r", "bob", issued.Add(time.Second)))
 		a.stop()
-		a = c.start("a")
+		a = c.startFromFile("a")
 		require.True(t, a.Revoked("r", "bob", issued))
 		longAgo := issued.AddDate(-3, 0, 0)
 		require.NoError(t, a.Revoke(c.t.Context(), "r", "carol", longAgo))
 		a.stop()
-		require.True(t, c.start("a").Revoked("r", "carol", longAgo.Add(-time.Second)), "a token that lasts for years")
+		require.True(t, c.startFromFile("a").Revoked("r", "carol", longAgo.Add(-time.Second)), "a token that lasts for years")
 	})
 }
 
@@ -196,14 +202,12 @@ func TestFullDisk(t *testing.T) {
 		}
 		setFile(filepath.Join("/dev/null", "revocations"))
 		issued := time.Now()
-		var missing *UnconfirmedError
-		require.ErrorAs(t, a.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Second)), &missing)
-		require.Equal(t, []mesh.NodeID{"a"}, missing.Nodes)
+		require.NoError(t, a.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Second)))
 		require.True(t, a.Revoked("r", "alice", issued))
 		setFile(good)
 		time.Sleep(2 * DefaultConfig().Interval)
 		a.stop()
-		require.True(t, c.start("a").Revoked("r", "alice", issued))
+		require.True(t, c.startFromFile("a").Revoked("r", "alice", issued))
 	})
 }
 
@@ -232,23 +236,6 @@ func TestLongLists(t *testing.T) {
 	})
 }
 
-// A revocation that only one node has reaches all, although each asks only a few.
-func TestRevocationSpreadsAmongPartners(t *testing.T) {
-	withCluster(t, func(c *stores) {
-		var nodes []*node
-		for i := range 12 {
-			nodes = append(nodes, c.start(mesh.NodeID(fmt.Sprint("n", i))))
-		}
-		time.Sleep(5 * time.Second)
-		issued := time.Now()
-		require.NoError(t, nodes[5].add([]record{{keyOf("r", "alice"), issued.Unix() + 1}}))
-		time.Sleep(2 * time.Minute)
-		for _, n := range nodes {
-			require.True(t, n.Revoked("r", "alice", issued))
-		}
-	})
-}
-
 // A revocation without a quorum acts at once. Any node that has it commits it later, and then it outlives all of them.
 func TestRevocationIsCommittedLater(t *testing.T) {
 	withCluster(t, func(c *stores) {
@@ -271,12 +258,12 @@ func TestRevocationIsCommittedLater(t *testing.T) {
 	})
 }
 
-// Nodes of release 0.3 have no table. What they have revoked gets there by another node, or by their file after their upgrade.
-func TestEarlierRevocationsReachTheTable(t *testing.T) {
+// What only a file has gets into the table by its own node, or by another that starts.
+func TestUncommittedRevocationsReachTheTable(t *testing.T) {
 	for _, by := range []mesh.NodeID{"old", "new"} {
 		withCluster(t, func(c *stores) {
-			old, issued := c.start("old"), time.Now()
-			require.NoError(t, old.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Minute)))
+			old, issued := c.startWithTable("old", false), time.Now()
+			require.ErrorIs(t, old.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Minute)), ErrNotCommitted)
 			if by == "old" {
 				old.stop()
 			}
@@ -296,7 +283,8 @@ func FuzzQuestion(f *testing.F) {
 	f.Add(appendRecords(nil, []record{{keyOf("r", "alice"), 1 << 40}}), uint64(3))
 	f.Add([]byte("short"), uint64(0))
 	f.Fuzz(func(t *testing.T, records []byte, digest uint64) {
-		s := &Store{before: map[key]int64{}, file: file{name: filepath.Join(t.TempDir(), "r")}}
+		s := &Store{before: map[key]int64{}, uncommitted: map[key]int64{}}
+		s.file.name = filepath.Join(t.TempDir(), "r")
 		q := &pb.Question{Records: records, Digests: []uint64{digest}}
 		err := s.answer(q, func(*pb.Answer) error { return nil })
 		require.Equal(t, len(records)%recordBytes != 0, err != nil)

@@ -9,9 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
-
-	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // In the table the list is divided into shards by the first bits of the keys. A shard is a sequence of records, sorted by key. With Max revocations
@@ -35,9 +32,6 @@ func (k key) shard() string {
 
 // commit adds revocations of one shard to the table, and drops those there that a floor replaces.
 func (s *Store) commit(ctx context.Context, news []record) error {
-	if s.deps.Table == nil {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	err := s.deps.Table.Update(ctx, news[0].key.shard(), func(value string) (string, error) {
@@ -102,11 +96,6 @@ func (s *Store) noteCommitted(list []record) {
 
 // follow adds the table's revocations to the list until ctx ends. It calls caughtUp whenever the list has those of a table that has caught up.
 func (s *Store) follow(ctx context.Context, caughtUp func()) {
-	if s.deps.Table == nil {
-		wait.For(ctx, time.Second) // for the list of members
-		caughtUp()
-		return
-	}
 	for seen, wasCurrent := map[string]string{}, false; ; {
 		var list []record
 		current, changed := s.deps.Table.Read(func(key, value string) {

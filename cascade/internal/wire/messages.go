@@ -11,8 +11,8 @@ import (
 // Version is the version of control messages and frames together.
 const Version = 1
 
-// Features are the extensions of that version that every node has, since release 0.2. A greeting names them, because
-// that release uses only what its peer names.
+// Features are the extensions of that version that every node has. A greeting names them, because a peer
+// refuses one that does not.
 const Features = uint32(cascadepb.Feature_FEATURE_FEC | cascadepb.Feature_FEATURE_RATE | cascadepb.Feature_FEATURE_WITHHELD |
 	cascadepb.Feature_FEATURE_COMPACT | cascadepb.Feature_FEATURE_LINK_STATE | cascadepb.Feature_FEATURE_SLIDING |
 	cascadepb.Feature_FEATURE_HEADER_CONTEXT | cascadepb.Feature_FEATURE_RED | cascadepb.Feature_FEATURE_RESUME)

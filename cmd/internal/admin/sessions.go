@@ -173,8 +173,6 @@ func (s *sessionSearch) find(ctx context.Context, flags *sessionFlags, after str
 			params["bad"] = "true"
 		}
 		err = flags.ask(ctx, "", params, s.period, &list)
-		// A node of an earlier release ignores the filter.
-		list.Sessions = slices.DeleteFunc(list.Sessions, func(one report.Summary) bool { return !filter.Keeps(&one) })
 		return list, err
 	}
 	s.List, err = page(s.user, s.filter)

@@ -421,7 +421,7 @@ func (*Frame_Behind) isFrame_Body() {}
 
 func (*Frame_Gap) isFrame_Body() {}
 
-// Hello is the first frame in each direction of a stream of the deprecated package peerstream.
+// Hello is no longer sent.
 type Hello struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Incarnation        uint64                 `protobuf:"varint,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`                                          // of the sending process; a new one has a higher number, and no state

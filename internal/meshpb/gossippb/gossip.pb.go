@@ -63,7 +63,7 @@ type NodeMeta struct {
 	MovesParticipants bool `protobuf:"varint,18,opt,name=moves_participants,json=movesParticipants,proto3" json:"moves_participants,omitempty"`
 	// The node has found that it serves clients badly. Earlier releases go on offering it.
 	Failing bool `protobuf:"varint,19,opt,name=failing,proto3" json:"failing,omitempty"`
-	// Identifies the node's process. 0 from releases before 0.3, which are refused.
+	// Identifies the node's process.
 	Incarnation uint64 `protobuf:"fixed64,20,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// The node's mesh address, if that is no longer the one that memberlist has: 4 or 16 bytes.
 	MovedIp []byte `protobuf:"bytes,21,opt,name=moved_ip,json=movedIp,proto3" json:"moved_ip,omitempty"`
@@ -71,7 +71,7 @@ type NodeMeta struct {
 	MovedPort uint32 `protobuf:"varint,22,opt,name=moved_port,json=movedPort,proto3" json:"moved_port,omitempty"`
 	// The node's disk ends with it, so others are preferred as voters.
 	Ephemeral bool `protobuf:"varint,23,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
-	// Grows when others have to know what a node can do. 0 from release 0.3.
+	// Grows when others have to know what a node can do. A node below 2, which is release 0.4, is refused.
 	Protocol      uint32 `protobuf:"varint,24,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

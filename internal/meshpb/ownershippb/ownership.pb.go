@@ -1323,7 +1323,7 @@ type Group struct {
 	CouldRefound uint64 `protobuf:"varint,9,opt,name=could_refound,json=couldRefound,proto3" json:"could_refound,omitempty"`
 	// The node's log may lack entries that it has acknowledged, so it has no vote.
 	Recovering bool `protobuf:"varint,10,opt,name=recovering,proto3" json:"recovering,omitempty"`
-	// Term of the entry last_log_index; 0 from release 0.3.
+	// Term of the entry last_log_index.
 	LastLogTerm uint64 `protobuf:"varint,11,opt,name=last_log_term,json=lastLogTerm,proto3" json:"last_log_term,omitempty"`
 	// Term of the last entry of the log from which the voters were read, by this node or by another.
 	VotersTerm uint64 `protobuf:"varint,12,opt,name=voters_term,json=votersTerm,proto3" json:"voters_term,omitempty"`

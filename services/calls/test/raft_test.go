@@ -46,8 +46,6 @@ func (r *raftOf) group() *raft {
 	return &r.node.cluster.raft
 }
 
-func (*raftOf) Mixed() bool { return false }
-
 func (r *raftOf) View() *db.RaftView {
 	r.mu.Lock()
 	defer r.mu.Unlock()
