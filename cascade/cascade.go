@@ -15,7 +15,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/sender"
-	"github.com/meridian-sfu/meridian/cascade/internal/watch"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -55,7 +54,7 @@ type Cascade struct {
 	pool          rtpstream.Pool
 	start         time.Time
 	instance      uint64 // random ID of this run of the process
-	watchers      *watch.Links
+	watchers      *linkWatchers
 	linkChanges   atomic.Uint64 // counts the changes of links between up and down
 	flusher       *sender.Flusher
 	features      uint32       // cascadepb.Feature bits that new links use: all, unless a test has turned some off
@@ -97,7 +96,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*C
 		start: time.Now(), instance: randomID(), features: wire.Features,
 		ctx: ctx, cancel: cancel,
 		peers: make(map[mesh.NodeID]*peer), remotes: make(map[remoteKey]*remote),
-		byMedia: make(map[*rtpstream.Source]*remote), watchers: watch.NewLinks(),
+		byMedia: make(map[*rtpstream.Source]*remote), watchers: newLinkWatchers(),
 	}
 	c.flusher = sender.NewFlusher()
 	m, err := newMetrics(c, reg)
@@ -119,7 +118,7 @@ func (c *Cascade) Run(ctx context.Context) error {
 		return errors.New("cascade: Run called twice")
 	}
 	c.state = stateRunning
-	c.wg.Go(func() { c.watchers.Run(c.ctx) })
+	c.wg.Go(func() { c.watchers.run(c.ctx) })
 	c.wg.Go(func() { c.flusher.Run(c.ctx) })
 	for _, f := range c.pending {
 		c.wg.Go(f)
@@ -258,14 +257,14 @@ func (c *Cascade) isolated(l *link, now time.Duration) bool {
 // linkChanged reports that a link went up or down.
 func (c *Cascade) linkChanged(node mesh.NodeID, up bool) {
 	c.linkChanges.Add(1)
-	c.watchers.Emit(node, up)
+	c.watchers.emit(node, up)
 }
 
 // WatchLinks calls f whenever a link goes up or down. All watchers share one goroutine, which holds no lock: f may call
 // back, but should not block. Changes come in order. If a link changes faster than f returns, f gets its latest state.
 // Links that are already up are not reported: see Links. A call may still finish after cancel.
 func (c *Cascade) WatchLinks(f func(node mesh.NodeID, up bool)) (cancel func()) {
-	return c.watchers.Add(f)
+	return c.watchers.add(f)
 }
 
 func randomID() uint64 {

@@ -38,7 +38,7 @@
 //
 // All goroutines end with Run.
 //
-//   - For the cascade: watch.Links.Run and sender.Flusher.Run.
+//   - For the cascade: linkWatchers.run and sender.Flusher.Run.
 //   - For each node that is kept or pulled from: peer.run, which opens the link and drives the incoming flows.
 //   - For each link: run, readControl, writeControl, tick (probes, NACKs, liveness, sender reports) and Receiver.Run
 //     (packets that were queued or held); while it is busy, the writers of its Receiver.

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meridian-sfu/meridian/cascade/internal/flowid"
 	"github.com/meridian-sfu/meridian/cascade/internal/liveness"
 	"github.com/meridian-sfu/meridian/cascade/internal/receiver"
 	"github.com/meridian-sfu/meridian/cascade/internal/sender"
@@ -67,7 +66,7 @@ type link struct {
 	linkHealth
 	laneSet
 	servedFlows
-	pulled flowid.Pool // IDs of the flows that this node pulls; used by the peer's goroutine only
+	pulled flowIDPool // IDs of the flows that this node pulls; used by the peer's goroutine only
 
 	bytesIn   atomic.Uint32 // number of bytes of datagrams received on all lanes, modulo 2³²
 	lowestRTT atomic.Int64  // lowest RTT since the ticker read it, as a time.Duration; 0 if there was none
@@ -100,7 +99,7 @@ func newLink(p *peer, control net.Conn, session uint64, opener bool) *link {
 		linkHealth:  linkHealth{live: liveness.Link{Interval: c.cfg.ProbeInterval, SuspectAfter: c.cfg.SuspectAfter}},
 		laneSet:     laneSet{lanes: c.cfg.MaxLanes},
 		servedFlows: servedFlows{flows: make(map[uint32]*outFlow)},
-		pulled:      flowid.Pool{Limit: c.cfg.MaxFlows},
+		pulled:      flowIDPool{Limit: c.cfg.MaxFlows},
 	}
 	l.tx.Flusher = c.flusher
 	l.rx.AfterWrites = func() { c.flusher.Relay(c.now()) }

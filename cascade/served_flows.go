@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meridian-sfu/meridian/cascade/internal/flowid"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 )
 
@@ -15,8 +14,8 @@ type servedFlows struct {
 	flowMu sync.Mutex
 	flows  map[uint32]*outFlow // guarded by flowMu; by flow ID
 
-	sourcesChanged      atomic.Bool   // reportSources has to run
-	closedIn, closedOut flowid.Closed // recently ended flows: those this node pulled, those the peer pulled
+	sourcesChanged      atomic.Bool // reportSources has to run
+	closedIn, closedOut closedFlows // recently ended flows: those this node pulled, those the peer pulled
 }
 
 // servedFlow returns the flow that the peer pulls under an ID, or nil, and the number of flows.
@@ -57,7 +56,7 @@ func (s *servedFlows) served() []*outFlow {
 }
 
 // unknownFlow handles a message about a flow that does not exist: it came too late, or is invalid.
-func (l *link) unknownFlow(f *flowid.Closed, id uint32) {
+func (l *link) unknownFlow(f *closedFlows, id uint32) {
 	if f.Recent(id, l.c.now()) {
 		l.peer.stats.Drop(stats.DropFlowClosed)
 		return

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meridian-sfu/meridian/bench/internal/label"
+	"github.com/meridian-sfu/meridian/bench/stage"
 )
 
 // summary returns a table of means over the turns that differ only in their trace, or "" if there are none.
@@ -37,7 +37,7 @@ func summary(turns []*Turn) string {
 	if b.Len() == 0 {
 		return ""
 	}
-	return "| " + label.Servers(servers...) + " | direction | stale video beyond the bound, % | width, px | late or lost speech beyond the bound, % |\n" +
+	return "| " + stage.Label(servers...) + " | direction | stale video beyond the bound, % | width, px | late or lost speech beyond the bound, % |\n" +
 		"|---|---|---|---|---|\n" + b.String()
 }
 

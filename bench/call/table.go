@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meridian-sfu/meridian/bench/internal/label"
+	"github.com/meridian-sfu/meridian/bench/stage"
 )
 
 // spread is the median and the worst of some values.
@@ -89,7 +89,7 @@ func serversOf(turns []*Turn) []string {
 func table(turns []*Turn, columns []column) string {
 	paths, servers := distinct(turns, func(t *Turn) string { return t.Path }), serversOf(turns)
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "| %s | from → to |", label.Servers(servers...))
+	fmt.Fprintf(&b, "| %s | from → to |", stage.Label(servers...))
 	for _, c := range columns {
 		fmt.Fprintf(&b, " %s |", c.title)
 	}
@@ -107,7 +107,7 @@ func table(turns []*Turn, columns []column) string {
 				} else if len(good) == 0 {
 					good, what = all, "counted, because there are no others"
 				}
-				notes = append(notes, fmt.Sprintf("%s, %s: %d of %d rounds on an overloaded machine, %s (%s).", path, label.Servers(server), n, len(all), what, reasons(all)))
+				notes = append(notes, fmt.Sprintf("%s, %s: %d of %d rounds on an overloaded machine, %s (%s).", path, stage.Label(server), n, len(all), what, reasons(all)))
 			}
 			counted[i] = good
 		}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meridian-sfu/meridian/bench/internal/label"
+	"github.com/meridian-sfu/meridian/bench/stage"
 )
 
 // course summarizes samples by second.
@@ -87,7 +87,7 @@ func WriteTable(w io.Writer, runs []*Result) error {
 		names = append(names, r.Server)
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "| %s |", label.Servers(names...))
+	fmt.Fprintf(&b, "| %s |", stage.Label(names...))
 	for _, c := range columns {
 		fmt.Fprintf(&b, " %s |", c.title)
 	}
@@ -105,7 +105,7 @@ func WriteTable(w io.Writer, runs []*Result) error {
 			b.WriteString("\n")
 			for _, r := range round {
 				if stall := r.Steps[i].Stall; stall > noteStall {
-					notes = append(notes, fmt.Sprintf("%s, %s: the browser had no CPU for %.0f ms.\n", step.Step, label.Servers(r.Server), stall))
+					notes = append(notes, fmt.Sprintf("%s, %s: the browser had no CPU for %.0f ms.\n", step.Step, stage.Label(r.Server), stall))
 				}
 			}
 		}

@@ -5,10 +5,10 @@
 //
 // # Goroutines
 //
-// None. All methods are told the time, and are safe for concurrent use.
+// None. All methods are told the time. Those of Limiter and Keyed are safe for concurrent use.
 //
 // # Units and limits
 //
-// An event is whatever the caller counts, such as a request or a byte. A call takes a lock, so limits on the packet path are kept elsewhere
-// (BenchmarkAllow).
+// An event is whatever the caller counts, such as a request or a byte. A call takes a lock, so the packet path
+// has an [Allowance] instead.
 package ratelimit

@@ -6,8 +6,8 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/loss"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/cascade/internal/work"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 const never = time.Duration(1<<63 - 1)
@@ -36,7 +36,7 @@ type Decoder struct {
 	symbolAt time.Duration // latest parity; 0 if there is none
 	packets  []keptPacket  // by link sequence number; nil while there is no parity
 	sliding  equations
-	Work     work.Allowance // rows processed
+	Work     ratelimit.Allowance // rows processed
 
 	symbol   []byte
 	restored []wire.Inbound
@@ -44,7 +44,7 @@ type Decoder struct {
 
 // NewDecoder returns a decoder that takes packets from pool.
 func NewDecoder(pool *rtpstream.Pool, stats *stats.Counters) Decoder {
-	return Decoder{pool: pool, stats: stats, Work: work.NewAllowance(workRate, MaxWork)}
+	return Decoder{pool: pool, stats: stats, Work: ratelimit.NewAllowance(workRate, MaxWork)}
 }
 
 // keptPacket owns a reference to its packet. The buffer starts with the RTP bytes of the frame.

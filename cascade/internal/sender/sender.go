@@ -11,8 +11,8 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/rate"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/cascade/internal/work"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 // replayDelay is how long packets from the past may wait for a peer that starts an encoding.
@@ -50,10 +50,10 @@ type Sender struct {
 	rate      rateControl
 	marks     marks
 	nextAge   time.Duration
-	Requests  work.Allowance // packets that the peer may request
-	requested []uint64       // scratch: link sequence numbers
-	offered   uint64         // bytes of RTP that flows brought
-	drained   uint64         // bytes of datagrams that lanes took
+	Requests  ratelimit.Allowance // packets that the peer may request
+	requested []uint64            // scratch: link sequence numbers
+	offered   uint64              // bytes of RTP that flows brought
+	drained   uint64              // bytes of datagrams that lanes took
 	closed    bool
 
 	Frozen atomic.Bool // some flows need a keyframe because repair failed: Keyframes.frozen
@@ -71,7 +71,7 @@ func New(cfg Config, stats *stats.Counters, queueDelay prometheus.Observer) *Sen
 		sched:      newScheduler(cfg.QueueBytes, stats),
 		cache:      newCache(),
 		next:       1,
-		Requests:   work.NewAllowance(requestRate, MaxRequests),
+		Requests:   ratelimit.NewAllowance(requestRate, MaxRequests),
 		Kick:       make(chan struct{}, 1),
 		repair:     newRepair(),
 		marks:      newMarks(),

@@ -1,5 +1,4 @@
-// Package work limits the work that a peer may cause. It has no goroutines, no lock and no clock.
-package work
+package ratelimit
 
 import "time"
 
@@ -7,7 +6,7 @@ import "time"
 // that slow and fast machines refuse the same frames. The cost of a frame is known only afterwards. The allowance may
 // then be negative, and no work starts until it is positive again. It has no lock and no clock.
 //
-// It is asked for every packet, which is why it is no ratelimit.Limiter: that costs several times as much (BenchmarkAllow there).
+// It is asked for every packet, which is why it is no Limiter: that costs several times as much (BenchmarkAllow).
 type Allowance struct {
 	rate, most float64 // steps per second, and steps that can be saved up
 	Left       float64 // steps that may be done now; negative if the last work took more

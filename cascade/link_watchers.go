@@ -1,5 +1,4 @@
-// Package watch tells functions when links go up or down.
-package watch
+package cascade
 
 import (
 	"context"
@@ -9,27 +8,27 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// event is one change of a link.
-type event struct {
+// linkEvent is one change of a link.
+type linkEvent struct {
 	node mesh.NodeID
 	up   bool
 }
 
-// Links calls functions for link events, in order, on the goroutine of Run. At most two events of a link wait. A
+// linkWatchers calls functions for link events, in order, on the goroutine of run. At most two events of a link wait. A
 // third one cancels the second, because it undoes it.
-type Links struct {
+type linkWatchers struct {
 	wake chan struct{}
 
 	mu    sync.Mutex
 	fns   []*func(mesh.NodeID, bool) // guarded by mu; replaced, never changed
-	queue []event                    // guarded by mu
+	queue []linkEvent                // guarded by mu
 }
 
-// NewLinks returns a Links without functions.
-func NewLinks() *Links { return &Links{wake: make(chan struct{}, 1)} }
+// newLinkWatchers returns a linkWatchers without functions.
+func newLinkWatchers() *linkWatchers { return &linkWatchers{wake: make(chan struct{}, 1)} }
 
-// Add adds a function, until cancel is called.
-func (w *Links) Add(f func(mesh.NodeID, bool)) (cancel func()) {
+// add adds a function, until cancel is called.
+func (w *linkWatchers) add(f func(mesh.NodeID, bool)) (cancel func()) {
 	p := &f
 	w.mu.Lock()
 	w.fns = append(slices.Clip(w.fns), p)
@@ -41,8 +40,8 @@ func (w *Links) Add(f func(mesh.NodeID, bool)) (cancel func()) {
 	}
 }
 
-// Emit calls the functions for a link that went up or down. It does not wait for them.
-func (w *Links) Emit(node mesh.NodeID, up bool) {
+// emit calls the functions for a link that went up or down. It does not wait for them.
+func (w *linkWatchers) emit(node mesh.NodeID, up bool) {
 	w.mu.Lock()
 	last, count := -1, 0
 	for i := range w.queue {
@@ -54,7 +53,7 @@ func (w *Links) Emit(node mesh.NodeID, up bool) {
 	if count == 2 {
 		w.queue = slices.Delete(w.queue, last, last+1)
 	} else {
-		w.queue = append(w.queue, event{node, up})
+		w.queue = append(w.queue, linkEvent{node, up})
 	}
 	w.mu.Unlock()
 	select {
@@ -63,8 +62,8 @@ func (w *Links) Emit(node mesh.NodeID, up bool) {
 	}
 }
 
-// Run calls the functions until ctx ends.
-func (w *Links) Run(ctx context.Context) {
+// run calls the functions until ctx ends.
+func (w *linkWatchers) run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():

@@ -1,4 +1,4 @@
-package flowid
+package cascade
 
 import (
 	"testing"
@@ -8,7 +8,7 @@ import (
 )
 
 func TestFlowIDsRestBeforeReuse(t *testing.T) {
-	f := Pool{Limit: 3}
+	f := flowIDPool{Limit: 3}
 	a, _ := f.Take(0)
 	b, _ := f.Take(0)
 	require.Equal(t, []uint32{1, 2}, []uint32{a, b})

@@ -1,4 +1,4 @@
-package watch
+package cascade
 
 import (
 	"testing"
@@ -7,10 +7,10 @@ import (
 )
 
 func TestWatchersTellTheLatestOfAFlappingLink(t *testing.T) {
-	w := NewLinks()
+	w := newLinkWatchers()
 	for i := range 101 {
-		w.Emit("a", i%2 == 0)
+		w.emit("a", i%2 == 0)
 	}
-	w.Emit("b", true)
-	require.Equal(t, []event{{"a", true}, {"b", true}}, w.queue)
+	w.emit("b", true)
+	require.Equal(t, []linkEvent{{"a", true}, {"b", true}}, w.queue)
 }

@@ -1,5 +1,4 @@
-// Package flowid assigns IDs to the flows of a link, and remembers those of flows that ended.
-package flowid
+package cascade
 
 import (
 	"sync"
@@ -8,12 +7,12 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 )
 
-// quarantine is how long a flow ID is not reused, so that late packets cannot reach another source.
-const quarantine = 5 * time.Second
+// flowIDQuarantine is how long a flow ID is not reused, so that late packets cannot reach another source.
+const flowIDQuarantine = 5 * time.Second
 
-// Pool assigns IDs to the flows that this node opens on one link, small ones first. Used by the peer's goroutine
+// flowIDPool assigns IDs to the flows that this node opens on one link, small ones first. Used by the peer's goroutine
 // only.
-type Pool struct {
+type flowIDPool struct {
 	Next  uint32    // last ID that was assigned for the first time
 	Limit int       // of IDs in use
 	Open  int       // IDs in use
@@ -26,11 +25,11 @@ type freedID struct {
 }
 
 // Take returns a free ID, or false if there is none.
-func (f *Pool) Take(now time.Duration) (uint32, bool) {
+func (f *flowIDPool) Take(now time.Duration) (uint32, bool) {
 	if f.Open >= f.Limit {
 		return 0, false
 	}
-	if len(f.freed) > 0 && now-f.freed[0].at >= quarantine {
+	if len(f.freed) > 0 && now-f.freed[0].at >= flowIDQuarantine {
 		id := f.freed[0].id
 		f.freed = f.freed[1:]
 		f.Open++
@@ -45,30 +44,30 @@ func (f *Pool) Take(now time.Duration) (uint32, bool) {
 }
 
 // Give returns an ID after the end of its flow.
-func (f *Pool) Give(id uint32, now time.Duration) {
+func (f *flowIDPool) Give(id uint32, now time.Duration) {
 	f.Open--
 	f.freed = append(f.freed, freedID{id, now})
 }
 
 // closedKeep is how long the other side may still refer to a flow after its end. It covers the longest round trip,
 // with repair, and ends before the ID can be used again.
-const closedKeep = quarantine
+const closedKeep = flowIDQuarantine
 
-// maxClosed bounds how many flows are remembered. A peer that ends more within closedKeep gets no tolerance
+// maxClosedFlows bounds how many flows are remembered. A peer that ends more within closedKeep gets no tolerance
 // for the others.
-const maxClosed = 1 << 14
+const maxClosedFlows = 1 << 14
 
-// Closed remembers the flows that ended recently. A message about one of them was sent before the other side knew
+// closedFlows remembers the flows that ended recently. A message about one of them was sent before the other side knew
 // of the end, and is not a sign of an invalid peer: when a large room ends, hundreds of messages cross. It is safe for
 // concurrent use.
-type Closed struct {
+type closedFlows struct {
 	mu    sync.Mutex
 	at    map[uint32]time.Duration // guarded by mu
 	swept time.Duration            // guarded by mu
 }
 
 // Add remembers a flow that ended.
-func (f *Closed) Add(id uint32, now time.Duration) {
+func (f *closedFlows) Add(id uint32, now time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.at == nil {
@@ -82,13 +81,13 @@ func (f *Closed) Add(id uint32, now time.Duration) {
 			}
 		}
 	}
-	if len(f.at) < maxClosed {
+	if len(f.at) < maxClosedFlows {
 		f.at[id] = now
 	}
 }
 
 // Recent reports whether a flow ended a moment ago.
-func (f *Closed) Recent(id uint32, now time.Duration) bool {
+func (f *closedFlows) Recent(id uint32, now time.Duration) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	at, ok := f.at[id]
