@@ -42,6 +42,22 @@ func TestLinkLeavesNothingAfterItsEnd(t *testing.T) {
 	})
 }
 
+func TestViewersOfALinkGetTheEndOfAnEmptyRoom(t *testing.T) {
+	inMeshOf(t, "abc", withoutComposer(func(*Config) {}), func(t *testing.T, m *testMesh) {
+		_, put, read := m.linkHLS()
+		put("live.m3u8", "text")
+		m.locked(func() { m.people = nil })
+		time.Sleep(2 * linkLingers)
+		m.locked(func() { m.closed = true })
+		time.Sleep(linkLingers / 2)
+		_, err := read(m.b, "live.m3u8")
+		require.NoError(t, err)
+		time.Sleep(linkLingers)
+		_, err = read(m.b, "live.m3u8")
+		require.ErrorIs(t, err, ErrNotFound)
+	})
+}
+
 func TestLinkKeepsOnlyItsLatestSources(t *testing.T) {
 	inMeshOf(t, "a", withoutComposer(func(*Config) {}), func(t *testing.T, m *testMesh) {
 		m.b = m.a

@@ -81,9 +81,11 @@ func (w *watch) over(r *Recording, scene *Scene) (at time.Time, over bool) {
 	default:
 		over = at.Sub(w.seen) > subjectGrace
 	}
-	if !w.seen.IsZero() {
+	switch {
+	case r.Transient(): // Its viewers have got the empty room too, and are served for a while after its end.
+	case !w.seen.IsZero():
 		at = w.seen
-	} else if !r.SeenAt.IsZero() {
+	case !r.SeenAt.IsZero():
 		at = r.SeenAt
 	}
 	return at, over
