@@ -14,7 +14,7 @@
 //
 // A request acts at once, and is acknowledged when a majority has stored its result (durable.go). A node that knows of a stop repeats it at a later
 // leg that does not. A deleted recording leaves a tombstone. Copies and tombstones are kept for a week after the end, within which other nodes stand
-// in for one that is lost (aftercare.go).
+// in for one that is lost (aftercare.go). A tombstone stays until the nodes of all legs confirm it (tombstone.go).
 //
 // A recording that has ended is kept by its last node. The cluster's index leads from an ID or a room to the nodes that have such recordings.
 //
@@ -36,7 +36,8 @@
 //
 // # Goroutines
 //
-//   - Run: takes over recordings of silent nodes. Beside it run expire, review, discardTransient, storeChanges, and those of package storage.
+//   - Run: takes over recordings of silent nodes. Beside it run expire, review, settle, discardTransient,
+//     storeChanges, and those of package storage.
 //   - job.run, one per recording of this node: writes all files of its leg twice a second, and waits for the upload and the composer. One more
 //     waits for a live composer, one for the first commit, one reads how far the former leg got,
 //     one copies the earlier legs, and one deletes the old sources of a link.

@@ -39,7 +39,7 @@ func (s *Service) restore() {
 	}
 	for _, r := range s.copies.load(s.log) {
 		switch own := s.ownLocked(r.ID); {
-		case !r.recent() || own != nil && !r.supersedes(own):
+		case !r.recent() && len(r.FilesAt) == 0 || own != nil && !r.supersedes(own):
 			s.copies.remove(r.ID)
 		case own != nil: // The node failed between the two steps of store.
 			s.records.Restore(r)

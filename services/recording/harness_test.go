@@ -28,6 +28,8 @@ import (
 
 // testMesh has the nodes a, b, c and some more, one folder as their storage, and the room "r" of each project, in which ada speaks at node a.
 type testMesh struct {
+	silent atomic.Bool
+
 	net      *clustertest.Mesh
 	t        *testing.T
 	cfg      Config
@@ -193,7 +195,7 @@ func (m *testMesh) Look(want func(*mesh.Participant, *mesh.Source) bool) (s Scen
 		}
 		s = Scene{Room: mesh.Room{ID: "RM_1"}, People: m.people, Media: map[mesh.SourceID]*rtpstream.Source{}}
 		for _, p := range m.people {
-			if s.Speakers = append(s.Speakers, p.Identity); want(&p, &p.Sources[0]) {
+			if s.Speakers = append(s.Speakers, p.Identity); len(p.Sources) > 0 && want(&p, &p.Sources[0]) {
 				s.Media[p.Sources[0].ID] = m.media[p.Sources[0].ID]
 			}
 		}
@@ -221,7 +223,7 @@ func (m *testMesh) enter(name mesh.Identity) {
 	m.t.Cleanup(wg.Wait)
 	wg.Go(func() {
 		var pool rtpstream.Pool
-		for i := uint32(0); m.t.Context().Err() == nil; i++ {
+		for i := uint32(0); m.t.Context().Err() == nil && !m.silent.Load(); i++ {
 			p, at := pool.Get(), i*2880+m.skew.Load()
 			n := copy(p.Buffer(), []byte{0x80, 111, byte(i >> 8), byte(i), byte(at >> 24), byte(at >> 16), byte(at >> 8), byte(at), 0, 0, 0, 1, 0x18, 1, 2})
 			if p.Parse(n) == nil {
@@ -233,6 +235,9 @@ func (m *testMesh) enter(name mesh.Identity) {
 		}
 	})
 }
+
+// silence ends all microphones, so that days pass quickly.
+func (m *testMesh) silence() { m.silent.Store(true) }
 
 const frameTime = 60 * time.Millisecond
 

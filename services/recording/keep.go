@@ -79,6 +79,9 @@ func (s *Service) purgeForPeer(ctx context.Context, p *purge) (*Recording, *fail
 	if !valid(&p.Recording) {
 		return nil, fail(ErrInvalid, "the recording has no valid ID, node or leg")
 	}
+	if p.Recording.deleted() && s.takeTombstone(&p.Recording) {
+		return nil, fail(ErrUnavailable, "node %s has only just learned of the deletion", s.self)
+	}
 	if err := s.purge(ctx, p); err != nil {
 		return nil, fail(ErrUnavailable, "node %s: %s", s.self, causeOf(err))
 	}
@@ -201,7 +204,7 @@ func (s *Service) expireRecordsLocked() {
 	var own []*Recording
 	for r := range s.records.All() {
 		switch {
-		case r.Ended() && !r.recent(), r.Node != s.self && s.gone(r):
+		case r.Ended() && !r.recent() && len(s.unsettledLocked(r)) == 0, r.Node != s.self && s.gone(r):
 			s.forgetCopyLocked(r.ID)
 		case r.Ended() && r.Node == s.self:
 			own = append(own, r)

@@ -76,6 +76,9 @@ type Recording struct {
 	Earlier  []mesh.NodeID `json:",omitempty"`
 	Handover bool          `json:",omitempty"` // the former node records until this one does
 
+	// FilesAt has, in a tombstone, the other nodes whose disks may have something of the recording.
+	FilesAt []mesh.NodeID `json:",omitempty"`
+
 	// Announcing is set for some seconds after the end. If the node fails meanwhile, the end is announced again.
 	Announcing bool `json:",omitempty"`
 

@@ -58,6 +58,7 @@ type Service struct {
 	shares   map[mesh.Project]*share     // guarded by mu
 
 	dirty     map[string]bool      // guarded by mu; IDs whose state on disk is behind
+	purged    map[purged]bool      // guarded by mu; of the tombstones in records
 	announced map[string]time.Time // guarded by mu; when this process announced the end of those that are still Announcing
 	unfetched map[string]bool      // guarded by mu; IDs that were handed over, whose successor has yet to copy the legs
 	unpurged  []*Recording         // guarded by mu; deleted ones whose files wait for Run
@@ -76,6 +77,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 		jobs: map[string]*job{}, paused: map[string]*Recording{}, ended: map[string]*Recording{},
 		creating: map[string]*Recording{}, orphans: map[string]*Recording{}, shares: map[mesh.Project]*share{},
 		copies: listFiles{dir: filepath.Join(deps.Dir, "copies")}, dirtied: make(chan struct{}, 1), dirty: map[string]bool{}, announced: map[string]time.Time{},
+		purged:    map[purged]bool{},
 		unfetched: map[string]bool{}, outflow: newOutflow(cfg.HLS),
 	}
 	var err error
@@ -109,6 +111,7 @@ func (s *Service) Run(ctx context.Context) error {
 	s.mu.Unlock()
 	s.wg.Go(func() { s.expire(ctx) })
 	s.wg.Go(func() { s.review(ctx) })
+	s.wg.Go(func() { s.settle(ctx) })
 	s.wg.Go(func() { s.discardTransient(ctx) })
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()

@@ -2,7 +2,9 @@ package recording
 
 import (
 	"context"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -25,11 +27,77 @@ func (r *Recording) deleted() bool { return r.Leg == tombstoneLeg }
 
 // bury replaces an own recording, whose files are gone, by its tombstone.
 func (s *Service) bury(r *Recording) {
+	tombstone := s.tombstoneOf(r)
 	s.mu.Lock()
 	s.releaseLocked(r.ID)
-	s.records.Put(r.tombstone(s.self))
+	s.records.Put(tombstone)
 	s.mu.Unlock()
 	_ = s.store(r.ID) // The list's entry is gone in any case.
+}
+
+// tombstoneOf returns the tombstone of an own recording, with the nodes of its earlier legs. Only if one of those is
+// away with its own storage does it have the paths of the outputs, which may name people.
+func (s *Service) tombstoneOf(r *Recording) *Recording {
+	t, nodes := r.tombstone(s.self), slices.Clone(r.Earlier)
+	if !r.knowsItsLegs() {
+		_, down := s.cluster.Roster()
+		for _, m := range down {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	slices.Sort(nodes)
+	t.FilesAt = slices.DeleteFunc(slices.Compact(nodes), func(node mesh.NodeID) bool { return node == s.self })
+	if !s.cfg.shared() && slices.ContainsFunc(t.FilesAt, func(node mesh.NodeID) bool { return !s.cluster.Alive(node) }) {
+		t.Claims, t.Request.Job.Outputs = r.Claims, r.withoutSecrets().Request.Job.Outputs
+	}
+	return t
+}
+
+// purged is a node that has confirmed the deletion of a recording.
+type purged struct {
+	recording string
+	node      mesh.NodeID
+}
+
+// unsettledLocked returns the nodes that have yet to confirm a tombstone to this one, which keeps it until then.
+func (s *Service) unsettledLocked(r *Recording) []mesh.NodeID {
+	return slices.DeleteFunc(slices.Clone(r.FilesAt), func(node mesh.NodeID) bool { return s.purged[purged{r.ID, node}] })
+}
+
+// settle brings each tombstone to the nodes that may have files of its recording, whenever they return, until ctx ends.
+// Every node with a copy does so, since the one that has deleted the recording may be gone by then.
+func (s *Service) settle(ctx context.Context) {
+	for wait.For(ctx, reviewInterval) {
+		live, due := s.cluster.Live(), map[*Recording][]mesh.NodeID{}
+		s.mu.Lock()
+		maps.DeleteFunc(s.purged, func(p purged, _ bool) bool { return s.records.Get(p.recording) == nil })
+		for r := range s.records.All() {
+			for _, node := range s.unsettledLocked(r) {
+				if slices.Contains(live, node) {
+					due[r] = append(due[r], node)
+				}
+			}
+		}
+		s.mu.Unlock()
+		for r, nodes := range due {
+			for _, result := range s.methods.purge.CallAll(ctx, nodes, &purge{Recording: *r}) {
+				s.mu.Lock()
+				s.purged[purged{r.ID, result.Node}] = result.Err == nil && result.Answer.Problem == nil
+				s.mu.Unlock()
+			}
+		}
+	}
+}
+
+// takeTombstone reports whether this node still had the recording of a tombstone as its own, and begins to delete it.
+func (s *Service) takeTombstone(t *Recording) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own := s.ownLocked(t.ID) != nil
+	if own {
+		s.records.Take(t.Node, t)
+	}
+	return own
 }
 
 // purgeSoonLocked deletes the files that this node has kept of a recording whose deletion it has missed, or is still writing.
