@@ -100,7 +100,7 @@ type publisher struct {
 	media   atomic.Pointer[mediaState]
 	leaveAt atomic.Int64 // Unix nanoseconds; 0 unless the node drains
 	drained atomic.Int64 // Unix nanoseconds of the last call of Draining
-	file    atomic.Bool  // Another node would begin it again.
+	file    atomic.Bool  // Another node would have to read up to the present first.
 	leaving atomic.Bool
 }
 

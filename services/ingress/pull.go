@@ -122,13 +122,20 @@ func (s *Service) startPull(e *entry) {
 func (s *Session) pull() error {
 	service, pause := s.service, wait.Backoff{Min: minPause, Max: maxPause, Jitter: true}
 	live, delivered := s.entry.Live, time.Now()
+	options := service.reach(s.entry.Project)
+	if s.entry.Began != 0 {
+		options.Skip = max(0, time.Since(time.UnixMilli(s.entry.Began)))
+	}
 	for {
-		in, err := input.Pull(s.ctx, s.entry.info.GetUrl(), service.reach(s.entry.Project))
+		in, err := input.Pull(s.ctx, s.entry.info.GetUrl(), options)
 		if err = withAdvice(err); err == nil {
 			began := time.Now()
-			if isLive(in) && !live {
+			switch {
+			case !isLive(in):
+				s.storeSoon(func(e *entry) { e.Began = began.Add(-options.Skip).UnixMilli() })
+			case !live:
 				live = true
-				service.pulls.Go(s.storeLive)
+				s.storeSoon(func(e *entry) { e.Live = true })
 			}
 			err = s.enterAndPublish(s.ctx, func(context.Context) (frame.Input, error) { return in, nil })
 			if in.Close(); time.Since(began) > maxPause {
@@ -178,12 +185,19 @@ func (s *Session) interrupted(cause error) {
 	}
 }
 
-// storeLive lets the next node know that the source is worth waiting for.
-func (s *Session) storeLive() {
-	_ = s.service.store.replace(s.ctx, s.entry.ID, func(e *entry) (*entry, error) { // Without it, that node gives up at its first failure.
+// storeSoon stores in the background what the next node needs to go on with a pull. It tries until the session ends.
+func (s *Session) storeSoon(edit func(*entry)) {
+	change := func(e *entry) (*entry, error) {
 		next := *e
-		next.Live = true
+		edit(&next)
 		return &next, nil
+	}
+	s.service.pulls.Go(func() {
+		for errors.Is(s.service.store.replace(s.ctx, s.entry.ID, change), errNoQuorum) {
+			if !wait.For(s.ctx, reviewInterval) {
+				return
+			}
+		}
 	})
 }
 

@@ -38,6 +38,7 @@ type entry struct {
 	ID      string       `json:"id"`
 	Project mesh.Project `json:"project,omitempty"`
 	Live    bool         `json:"live,omitempty"`  // a pull that has delivered a live stream, and is repeated when that drops
+	Began   int64        `json:"began,omitempty"` // Unix milliseconds at which a file's start was due, for the next node
 	Ended   int64        `json:"ended,omitempty"` // Unix time at which a pull was over
 	Key     string       `json:"key"`             // seal.Key.ID
 	Sealed  []byte       `json:"sealed"`          // livekit.IngressInfo, with a state only after Ended

@@ -33,13 +33,16 @@ const (
 // ErrAddress refuses a host by Options.MayReach. An unknown name gets the same words, so that they do not tell which names the operator has.
 var ErrAddress = errors.New("the host is unknown or not public")
 
-// Options say what a pull may connect to.
+// Options say what a pull may connect to, and where it begins.
 type Options struct {
 	// MayReach is asked before each connection, with the address that is dialed. nil allows only public addresses.
 	MayReach func(netip.Addr) bool
 	Resolver *net.Resolver      // nil: the system's
 	Dial     dialguard.DialFunc // of an emulated host; may be nil
 	RootCAs  *x509.CertPool     // nil: the system's
+
+	// Skip is how much of a file is left out. It is read nevertheless, which works for every container and server.
+	Skip time.Duration
 }
 
 func (o Options) mayReach(a netip.Addr) bool {
@@ -75,7 +78,13 @@ func Pull(ctx context.Context, rawURL string, o Options) (frame.Input, error) {
 	case "rtmp", "rtmps":
 		return open(ctx, p.rtmp)
 	}
-	return open(ctx, p.file)
+	in, err := open(ctx, p.file)
+	if s, ok := in.(*stream); ok && !s.Live() {
+		if err := s.skip(ctx, o.Skip); err != nil {
+			return nil, err
+		}
+	}
+	return in, err
 }
 
 // CheckURL returns the problem of a URL that shows without connecting to it. A name that cannot be looked up now passes: Pull checks

@@ -136,19 +136,11 @@ func (s *stream) Format() frame.Format {
 }
 
 // Read implements frame.Input. The frames that came before the demuxer's end or error are read first.
-func (s *stream) Read() (f frame.Frame, err error) {
-	patience, ok := silenceTimeout+time.Duration(s.patience.Load()), false
-	select {
-	case f, ok = <-s.frames:
-	case <-s.closed:
-	case <-time.After(patience):
-		s.cancel(fmt.Errorf("%w: the stream stalled for %v: check the sender and its network", frame.ErrSilent, patience))
+func (s *stream) Read() (frame.Frame, error) {
+	f, err := s.next()
+	if err != nil {
+		return f, err
 	}
-	if !ok {
-		s.Close()
-		return frame.Frame{}, context.Cause(s.ctx)
-	}
-	s.room.Release(int64(sizeOf(f)))
 	if s.paced {
 		select {
 		case <-time.After(s.pacer.until(f, time.Now())):
@@ -165,6 +157,37 @@ func (s *stream) Read() (f frame.Frame, err error) {
 	default:
 		return f, nil
 	}
+}
+
+// next takes a frame from the queue. With an error the stream is closed.
+func (s *stream) next() (f frame.Frame, err error) {
+	patience, ok := silenceTimeout+time.Duration(s.patience.Load()), false
+	select {
+	case f, ok = <-s.frames:
+	case <-s.closed:
+	case <-time.After(patience):
+		s.cancel(fmt.Errorf("%w: the stream stalled for %v: check the sender and its network", frame.ErrSilent, patience))
+	}
+	if !ok {
+		s.Close()
+		return frame.Frame{}, context.Cause(s.ctx)
+	}
+	s.room.Release(int64(sizeOf(f)))
+	return f, nil
+}
+
+// skip drops the frames that Read would return within a time, as fast as they come. With an error the stream is closed.
+func (s *stream) skip(ctx context.Context, length time.Duration) error {
+	defer context.AfterFunc(ctx, s.Close)()
+	var pace pacer
+	for start, played := time.Now(), time.Duration(0); played < length; {
+		f, err := s.next()
+		if err != nil {
+			return err
+		}
+		played += max(0, pace.until(f, start.Add(played)))
+	}
+	return nil
 }
 
 // Close implements frame.Input.
