@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -222,8 +224,8 @@ func (a *API) changeOperator(c *consoleRequest) (any, error) {
 		}
 		return nil
 	})
-	if err == nil && next.Role != RoleAdministrator {
-		err = a.operators().WithdrawInvitationsOf(c.Context(), id)
+	if err == nil {
+		err = a.withdrawInvitations(c.Context(), id, next)
 	}
 	if err != nil {
 		return nil, ofOperator(err)
@@ -240,10 +242,34 @@ func (a *API) removeOperator(c *consoleRequest) (any, error) {
 	}
 	err := a.operators().Delete(c.Context(), id)
 	if err == nil || errors.Is(err, account.ErrNoAccount) { // An earlier request may have failed halfway.
-		err = cmp.Or(a.operators().WithdrawInvitationsOf(c.Context(), id), err)
+		err = cmp.Or(a.withdrawInvitations(c.Context(), id, Role{}), err)
 	}
 	return nil, ofOperator(err)
 }
+
+// withdrawInvitations withdraws the open invitations of operators and of users that an operator could not make in the
+// role that is left. It goes through all projects, since an earlier request may have failed halfway.
+func (a *API) withdrawInvitations(ctx context.Context, id string, left Role) error {
+	if left.Role == RoleAdministrator {
+		return nil
+	}
+	if err := a.operators().WithdrawInvitationsOf(ctx, id); err != nil {
+		return err
+	}
+	withdrawing, ctx := errgroup.WithContext(ctx)
+	withdrawing.SetLimit(projectsAtOnce)
+	o := a.deps.Operators
+	for _, p := range a.deps.Projects.Current().All() {
+		if !p.State.Gone() && left != (Role{RoleProjectAdministrator, p.ID.String()}) {
+			users := &account.Realm{Project: p.ID, People: account.Users, Store: o.Store, Revocations: o.Revocations}
+			withdrawing.Go(func() error { return users.WithdrawInvitationsOf(ctx, actorOperator+id) })
+		}
+	}
+	return withdrawing.Wait()
+}
+
+// projectsAtOnce limits the requests to the database that one change of a role has under way.
+const projectsAtOnce = 8
 
 func ofOperator(err error) error {
 	if errors.Is(err, account.ErrNoAccount) {

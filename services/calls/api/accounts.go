@@ -39,6 +39,7 @@ func (a *API) invite(r *request) (any, error) {
 	if err := r.decode(&who); err != nil {
 		return nil, err
 	}
+	who.Inviter = r.admin
 	link, err := a.inviteUser(r, &who)
 	a.auditAccount(r, audit.AccountInvite, who.User, err)
 	return link, err
