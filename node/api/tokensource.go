@@ -132,7 +132,7 @@ func (a *API) grant(w http.ResponseWriter, r *http.Request, q EdgeQuery, claims 
 	signed, err := token.MintUntil(key, secret, *claims, end, now)
 	if err != nil {
 		a.metrics.tokens.WithLabelValues("failed").Inc()
-		a.log.Warn("token cannot be signed", "room", claims.Room(), "participant", claims.Identity, "err", err)
+		a.log.Warn("token cannot be signed", "room", claims.Room(), "err", err)
 		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "the token cannot be signed", "send less metadata, attributes and room configuration"))
 		return
 	}

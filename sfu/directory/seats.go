@@ -177,7 +177,7 @@ func (s *sequencer) fits(node mesh.NodeID, p mesh.Participant) bool {
 		return true
 	}
 	s.room.d.metrics.tooMany.Inc()
-	s.room.d.log.Info("room over its limit, participant removed", "room", s.room.name, "participant", string(last.Identity), "node", string(at))
+	s.room.d.log.Info("room over its limit, participant removed", "room", s.room.name, "participant", last.ID, "node", at)
 	s.evict(at, last.ID, last.Identity, ReasonRoomFull)
 	return last.ID != p.ID
 }

@@ -165,6 +165,9 @@ func (p *PeerSession) Candidate(json string) {
 // ICEServers returns the TURN servers for the client, with new credentials.
 func (p *PeerSession) ICEServers() []signal.ICEServer { return p.session.iceServers() }
 
+// ID returns the ID of the participant.
+func (p *PeerSession) ID() mesh.ParticipantID { return p.session.Participant() }
+
 // Member returns the participant's seat, to publish other sources than the client's. Only the client's bytes are metered.
 func (p *PeerSession) Member() participant.Member { return &member{seat: p.session.seat} }
 

@@ -52,7 +52,7 @@ type seat struct {
 
 func newSeat(r *Room, req signal.JoinRequest, who participant.Participant) *seat {
 	s := &seat{
-		room: r, req: req, who: who, log: r.log.With("participant", req.Identity), media: map[mesh.SourceID]bool{}, backups: newBackups(),
+		room: r, req: req, who: who, media: map[mesh.SourceID]bool{}, backups: newBackups(),
 		dataPace: ratelimit.New(ratelimit.PerSecond(r.rooms.cfg.DataRate, dataPaceBurst)),
 		record: mesh.Participant{
 			ID: mesh.ParticipantID(mesh.NewID("PA_")), Identity: req.Identity, Kind: cmp.Or(req.Claims.Kind, "standard"), State: mesh.StateActive,
@@ -61,11 +61,17 @@ func newSeat(r *Room, req signal.JoinRequest, who participant.Participant) *seat
 			ClientProtocol: req.Client.ClientProtocol, Capabilities: req.Client.Capabilities, Token: req.Claims.Date(),
 		},
 	}
+	s.setRecord(s.record)
 	maps.Copy(s.record.Attributes, req.Attributes)
 	s.record.Attributes[regionAttribute] = s.regionAttribute()
 	s.markGuest()
 	s.markAnswerOfToken()
 	return s
+}
+
+// setRecord says whose seat it is. The log names the session and never the person, because no erasure reaches it.
+func (s *seat) setRecord(record mesh.Participant) {
+	s.record, s.log = record, s.room.log.With("participant", record.ID)
 }
 
 // enter adds the participant to the room. welcome, if not nil, is called with its record before it gets any other event.

@@ -68,7 +68,7 @@ func (g *Registry) TakeOver(ctx context.Context, req signal.JoinRequest) (*Sessi
 	id := continuedBy(req).Participant
 	if isOldToken(req) {
 		g.metrics.resumes.WithLabelValues(resumeOldToken).Inc()
-		g.log.Info("session not resumed: the token belongs to an earlier one", "room", req.Room, "participant", req.Identity)
+		g.log.Info("session not resumed: the token belongs to an earlier one", "room", req.Room, "participant", id)
 		return nil, nil
 	}
 	if err := g.refuseDismissed(req); err != nil || id == "" {
@@ -109,7 +109,7 @@ func (g *Registry) takeOver(r *Room, req signal.JoinRequest, record mesh.Partici
 	refuse := func(result string, err error) (*Session, error) {
 		if req.Reconnect {
 			g.metrics.resumes.WithLabelValues(result).Inc()
-			r.log.Info("session not resumed", "participant", req.Identity, "err", result)
+			r.log.Info("session not resumed", "participant", req.ParticipantID, "err", result)
 		}
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (g *Registry) takeOver(r *Room, req signal.JoinRequest, record mesh.Partici
 	}
 	s := newSession()
 	s.bind(newSeat(r, req, client{s}))
-	s.record = record
+	s.setRecord(record)
 	if req.Denied != 0 { // The change may not have reached the former node.
 		s.permit(record.Permission.Without(req.Denied), false)
 	}

@@ -95,7 +95,7 @@ func (s *Server) attach(w http.ResponseWriter, r *http.Request, req *JoinRequest
 	})
 	if err != nil {
 		s.m.joins.WithLabelValues(joinUpgrade).Inc()
-		s.log.Debug("upgrade failed", "room", req.Room, "participant", req.Identity, "err", err)
+		s.log.Debug("upgrade failed", "room", req.Room, "err", err)
 		session.Closed(err)
 		return
 	}
@@ -113,7 +113,7 @@ func (s *Server) serve(c *Conn, req *JoinRequest, session Session) {
 	defer c.cancel() // also if the session panics
 	defer func() {
 		if p := recover(); p != nil { // as in net/http, a panic ends one connection only
-			s.log.Error("session panicked", "room", req.Room, "participant", req.Identity, "err", p, "stack", string(debug.Stack()))
+			s.log.Error("session panicked", "room", req.Room, "err", p, "stack", string(debug.Stack()))
 			s.remove(c)
 		}
 	}()
@@ -132,7 +132,7 @@ func (s *Server) serve(c *Conn, req *JoinRequest, session Session) {
 	err := c.wait()
 	s.remove(c)
 	if err != nil {
-		s.log.Debug("signalling ended", "room", req.Room, "participant", req.Identity, "err", err)
+		s.log.Debug("signalling ended", "room", req.Room, "err", err)
 	}
 	session.Closed(err)
 }

@@ -65,6 +65,7 @@ type Client interface {
 
 // Participant is a client in its room.
 type Participant interface {
+	ID() mesh.ParticipantID
 	Offer(sdp string)
 	Candidate(json string) // an RTCIceCandidateInit
 	ICEServers() []ICEServer

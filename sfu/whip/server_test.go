@@ -31,6 +31,8 @@ func (g *fakeGuest) Who() (mesh.RoomName, mesh.Identity, netip.Addr) {
 	return "stage", g.identity, netip.MustParseAddr("2001:db8::1")
 }
 func (g *fakeGuest) Elsewhere(context.Context) http.Handler { return nil }
+func (*fakeGuest) ID() mesh.ParticipantID                   { return "PA_fake" }
+
 func (g *fakeGuest) ICEServers() []ICEServer {
 	return []ICEServer{{URLs: []string{"turn:a.example"}, Username: "u", Credential: `p"`}}
 }

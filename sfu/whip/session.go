@@ -83,7 +83,8 @@ func (s *Server) add(x *session) error {
 	s.metrics.sessions.WithLabelValues(x.role.String()).Inc()
 	x.connecting = true
 	x.timeout = time.AfterFunc(connectTimeout, func() {
-		s.log.Info("session did not connect in time", "protocol", x.role.String(), "room", x.room, "participant", x.identity)
+		s.log.Info("session did not connect in time", "protocol", x.role.String(), "room", x.room,
+			"participant", x.participantID())
 		x.leave()
 	})
 	return nil
@@ -140,6 +141,16 @@ func (x *session) reply(a answer) {
 	case x.answers <- a:
 	default:
 	}
+}
+
+// participantID is empty until the client has joined.
+func (x *session) participantID() mesh.ParticipantID {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.participant == nil {
+		return ""
+	}
+	return x.participant.ID()
 }
 
 // enter stores the participant, which leaves at once if the session has ended meanwhile.
