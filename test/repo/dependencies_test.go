@@ -75,8 +75,8 @@ var exclusive = map[string][]string{
 	"github.com/SherClockHolmes/": {"services/calls/push"},
 	// speaks to all services that have the API of S3
 	"github.com/minio/": {"services/recording/storage"},
-	// writes the headers of Matroska
-	"github.com/at-wat/": {"services/recording/track"},
+	// writes the headers of Matroska, and splits its laced blocks
+	"github.com/at-wat/": {"internal/media/matroska"},
 	// MPEG-TS, RTMP, RTSP and HLS playlists of MediaMTX; ffmpeg would show stream keys in its arguments
 	"github.com/bluenviron/": {
 		"services/ingress/internal/input", "services/ingress/internal/pipeline",

@@ -19,14 +19,4 @@
 //
 // A file has neither an index nor a duration, because it only grows. AV1 cannot be recorded under end-to-end encryption. Browsers
 // play audio without its gaps. ffmpeg's own VP9 decoder puts out every spatial layer; libvpx-vp9 puts out the highest.
-//
-// # Libraries
-//
-// ebml-go writes the header. Its block writer needs goroutines, and reflects and writes several times for each frame; its reader
-// allocates whatever size an element claims. So clusters are written, and files are read, here. The tests use Pion's packetizers
-// and ebml-go's reader as the other side.
-//
-// # References
-//
-// RFC 9559 (Matroska), RFC 8794 (EBML), Matroska's codec mappings.
 package track

@@ -8,10 +8,10 @@ import (
 	"testing/iotest"
 	"time"
 
-	"github.com/at-wat/ebml-go"
-	"github.com/at-wat/ebml-go/webm"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/media/matroska"
 )
 
 const ms = time.Millisecond
@@ -63,23 +63,6 @@ func TestReaderReturnsWhatWriterTook(t *testing.T) {
 	}
 }
 
-func TestAnotherParserReadsTheFile(t *testing.T) {
-	var file struct {
-		EBML    webm.EBMLHeader
-		Segment webm.Segment
-	}
-	require.NoError(t, ebml.Unmarshal(bytes.NewReader(writeFile(t, Info{Codec: "video/vp8", Width: 4, Height: 2}, someFrames)), &file))
-	assert.Equal(t, "webm", file.EBML.DocType)
-	assert.Equal(t, "V_VP8", file.Segment.Tracks.TrackEntry[0].CodecID)
-	var got []Frame
-	for _, c := range file.Segment.Cluster {
-		for _, b := range c.SimpleBlock {
-			got = append(got, Frame{time.Duration(int64(c.Timecode)+int64(b.Timecode)) * ms, b.Keyframe, b.Data[0]})
-		}
-	}
-	assert.Equal(t, someFrames, got)
-}
-
 func TestCutFileHasItsWholeFrames(t *testing.T) {
 	info := Info{Codec: VP8, Width: 4, Height: 2}
 	file, head := writeFile(t, info, someFrames), len(writeFile(t, info, nil))
@@ -110,7 +93,7 @@ func TestBrokenConnectionIsNotTheEnd(t *testing.T) {
 
 func TestReaderRefusals(t *testing.T) {
 	_, err := NewReader(bytes.NewReader([]byte("RIFF....WAVEfmt ")))
-	assert.ErrorIs(t, err, ErrFormat)
+	assert.ErrorIs(t, err, matroska.ErrFormat)
 	head := writeFile(t, Info{Codec: VP8}, nil)
 	_, err = NewReader(bytes.NewReader(bytes.Replace(head, []byte("V_VP8"), []byte("V_VP7"), 1)))
 	assert.ErrorIs(t, err, ErrCodec)
@@ -124,7 +107,7 @@ func TestReaderRefusals(t *testing.T) {
 		r, err := NewReader(bytes.NewReader(append(bytes.Clone(head), tail...)))
 		require.NoError(t, err)
 		_, err = r.Next()
-		assert.ErrorIs(t, err, ErrFormat)
+		assert.ErrorIs(t, err, matroska.ErrFormat)
 		assert.ErrorContains(t, err, text)
 	}
 }
@@ -153,6 +136,7 @@ func FuzzReader(f *testing.F) {
 				r.Info().Decrypt(frame.Data, func(b []byte) ([]byte, error) { return b, nil })
 			}
 		}
-		require.True(t, errors.Is(err, io.EOF) || errors.Is(err, ErrFormat) || errors.Is(err, ErrCodec), "%v", err)
+		known := errors.Is(err, io.EOF) || errors.Is(err, matroska.ErrFormat) || errors.Is(err, ErrCodec)
+		require.True(t, known, "%v", err)
 	})
 }

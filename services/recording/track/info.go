@@ -1,12 +1,12 @@
 package track
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/media/matroska"
 	"github.com/meridian-sfu/meridian/internal/media/rtpframe"
 )
 
@@ -78,14 +78,14 @@ type codec struct {
 }
 
 var codecs = []codec{
-	{mime: Opus, id: "A_OPUS", webm: true, rate: 48000},
-	{mime: PCMU, id: "A_MS/ACM", rate: 8000, formatTag: 7},
-	{mime: PCMA, id: "A_MS/ACM", rate: 8000, formatTag: 6},
-	{mime: VP8, id: "V_VP8", webm: true, rate: 90000},
-	{mime: VP9, id: "V_VP9", webm: true, rate: 90000},
-	{mime: AV1, id: "V_AV1", webm: true, rate: 90000},
-	{mime: H264, id: "V_MPEG4/ISO/AVC", rate: 90000},
-	{mime: H265, id: "V_MPEGH/ISO/HEVC", rate: 90000},
+	{mime: Opus, id: matroska.Opus, webm: true, rate: 48000},
+	{mime: PCMU, id: matroska.ACM, rate: 8000, formatTag: matroska.MuLaw},
+	{mime: PCMA, id: matroska.ACM, rate: 8000, formatTag: matroska.ALaw},
+	{mime: VP8, id: matroska.VP8, webm: true, rate: 90000},
+	{mime: VP9, id: matroska.VP9, webm: true, rate: 90000},
+	{mime: AV1, id: matroska.AV1, webm: true, rate: 90000},
+	{mime: H264, id: matroska.H264, rate: 90000},
+	{mime: H265, id: matroska.H265, rate: 90000},
 }
 
 // encryptedID is inserted into the codec ID of an encrypted track: "V_E2EE/VP8". No player knows such a codec. Matroska's own
@@ -115,15 +115,10 @@ func (c *codec) trackID(encrypted bool) string {
 	return c.id
 }
 
-// audioPrivate returns the CodecPrivate of an audio track: Opus's identification header (RFC 7845 §5.1) without pre-skip, since a
-// recording begins in the middle of a stream, or a WAVEFORMATEX.
+// audioPrivate returns the CodecPrivate of an audio track.
 func (c *codec) audioPrivate(channels int) []byte {
-	le := binary.LittleEndian
 	if c.mime == Opus {
-		b := append([]byte("OpusHead"), 1, byte(channels), 0, 0)
-		return append(le.AppendUint32(b, c.rate), 0, 0, 0)
+		return matroska.OpusHead(channels)
 	}
-	b := le.AppendUint16(le.AppendUint16(nil, c.formatTag), uint16(channels))
-	b = le.AppendUint32(le.AppendUint32(b, c.rate), c.rate*uint32(channels))
-	return append(b, byte(channels), 0, 8, 0, 0, 0)
+	return matroska.WaveFormat(c.formatTag, int(c.rate), channels)
 }

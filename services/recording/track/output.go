@@ -60,7 +60,7 @@ func (o *output) Write(f rtpframe.Frame) bool {
 	}
 	f.At -= o.start
 	err := o.writer.Write(Frame(f))
-	o.err = o.writer.err
+	o.err = o.writer.file.Err()
 	return err == nil
 }
 

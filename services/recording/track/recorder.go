@@ -139,7 +139,7 @@ func (r *Recorder) writeLocked(now time.Duration) {
 		Switches: s.Switches, Jumps: s.Jumps, Encoding: s.Encoding, End: s.End,
 	}
 	if r.out.begun() {
-		stats.Bytes = uint64(r.out.writer.written)
+		stats.Bytes = uint64(r.out.writer.file.Written())
 	}
 	r.statsMu.Lock()
 	r.stats = stats

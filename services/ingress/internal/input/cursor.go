@@ -27,9 +27,6 @@ func (c *cursor) int64(size int) (n int64) {
 
 func (c *cursor) int(size int) int { return int(c.int64(size)) }
 
-// ReadByte implements io.ByteReader.
-func (c *cursor) ReadByte() (byte, error) { return byte(c.int64(1)), nil }
-
 // readBytes reads at most a frame. The error is io.EOF only if nothing was left.
 func readBytes(r io.Reader, n int64) ([]byte, error) {
 	if n > maxFrameBytes {

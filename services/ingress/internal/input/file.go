@@ -109,7 +109,7 @@ func (p *puller) file(s *stream) error {
 		s.expect(false, true)
 		return readAudio(s, bufio.NewReader(all), &unwrapper{})
 	case containerMatroska:
-		if err = readMatroska(s, bufio.NewReader(all)); !errors.As(err, new(otherAudioError)) || ffmpeg.Available() != nil {
+		if err = readMatroska(s, all); !errors.As(err, new(otherAudioError)) || ffmpeg.Available() != nil {
 			return err
 		}
 		if err := r.request(0); err != nil {
@@ -145,7 +145,7 @@ func convert(s *stream, kind container, file io.Reader, audio string) error {
 		copied <- err
 		process.CloseInput()
 	}()
-	if err = readMatroska(s, bufio.NewReader(process.Out)); err == nil {
+	if err = readMatroska(s, process.Out); err == nil {
 		if err = process.Wait(); err != nil {
 			err = malformed(err.Error())
 		}

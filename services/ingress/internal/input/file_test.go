@@ -306,17 +306,6 @@ func FuzzIngressPlaylist(f *testing.F) {
 	})
 }
 
-// RFC 9559 §10.3, with its example's sizes.
-func TestLacedBlocksAreSplit(t *testing.T) {
-	for lacing, header := range map[int][]byte{1: {2, 0xff, 0xff, 0xff, 0x23, 0xff, 0xf5}, 3: {2, 0x43, 0x20, 0x5e, 0xd3}} {
-		var sizes []int
-		for _, packet := range unlace(&cursor{rest: append(header, make([]byte, 2300)...)}, lacing) {
-			sizes = append(sizes, len(packet))
-		}
-		require.Equal(t, []int{800, 500, 1000}, sizes)
-	}
-}
-
 func TestPictureLeavesMPEGTSBeforeTheNextBegins(t *testing.T) {
 	t.Parallel()
 	content := contentOf(t, encode(t, pictures+"-c:v libx264 -tune zerolatency -x264-params slices=3 a.ts"))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/ffmpeg"
+	"github.com/meridian-sfu/meridian/internal/media/matroska"
 )
 
 const (
@@ -37,7 +38,7 @@ var errHung = errors.New("ffmpeg has stopped putting out frames")
 
 // job is what an ffmpeg does.
 type job struct {
-	header  []byte
+	header  matroska.Header
 	args    []string
 	outputs int
 	// read passes on one output until it ends. It may read all outputs in step, and return nil for the others.
@@ -110,13 +111,14 @@ func (c *converter) run(ctx context.Context, j job, emit func(output)) error {
 	var writer, readers sync.WaitGroup
 	writer.Go(func() {
 		defer process.CloseInput()
-		for _, err := process.In.Write(j.header); err == nil; {
+		file := matroska.NewWriter(process.In, j.header)
+		for file.Flush() == nil {
 			select {
 			case b, ok := <-c.blocks:
 				if !ok {
 					return
 				}
-				_, err = process.In.Write(cluster(b))
+				_ = file.Write(b.stamp, b.key, b.data) // Flush returns its error too.
 			case <-ctx.Done():
 				return
 			}

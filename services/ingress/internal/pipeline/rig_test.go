@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/ffmpeg"
+	"github.com/meridian-sfu/meridian/internal/media/matroska"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/media/videoheader"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -370,12 +371,15 @@ func (w *watched) sizes(t *testing.T, layer int) (sizes []videoheader.Size) {
 func (w *watched) videoOrigins(t *testing.T, frames []seen) (origins []time.Duration) {
 	pictures := w.pictures(t, frames)
 	require.True(t, pictures[0].key)
-	file := videoHeader(pictures[0].videoFormat)
+	var file bytes.Buffer
+	mkv := matroska.NewWriter(&file, videoHeader(pictures[0].videoFormat))
 	for i, p := range pictures {
 		require.True(t, i == 0 || p.pts > pictures[i-1].pts, "timestamps rise")
-		file = append(file, cluster(block{time.Duration(i) * time.Second, p.key, p.data})...)
+		require.NoError(t, mkv.Write(time.Duration(i)*time.Second, p.key, p.data))
 	}
-	decoded := runFFmpeg(t, file, ffmpeg.Words("-f matroska -i - -vf scale=2:2 -fps_mode passthrough -pix_fmt yuv420p -f rawvideo -"))
+	require.NoError(t, mkv.Flush())
+	decoded := runFFmpeg(t, file.Bytes(),
+		ffmpeg.Words("-f matroska -i - -vf scale=2:2 -fps_mode passthrough -pix_fmt yuv420p -f rawvideo -"))
 	require.Len(t, decoded, 6*len(frames))
 	for i, f := range frames {
 		origins = append(origins, f.wall-time.Duration((int(decoded[6*i])-24+2)/4)*time.Second/30)
@@ -385,11 +389,14 @@ func (w *watched) videoOrigins(t *testing.T, frames []seen) (origins []time.Dura
 
 // audioOrigins decodes the audio, and returns for each beep when its period began.
 func (w *watched) audioOrigins(t *testing.T) (origins []time.Duration) {
-	file, packets := audioHeader(frame.Format{Audio: frame.Opus, SampleRate: opusRate, Channels: 2}), w.layers[0]
+	var file bytes.Buffer
+	mkv := matroska.NewWriter(&file, audioHeader(frame.Format{Audio: frame.Opus, SampleRate: opusRate, Channels: 2}))
+	packets := w.layers[0]
 	for i, p := range packets {
-		file = append(file, cluster(block{time.Duration(i) * packetTime, true, p.payloads[0]})...)
+		require.NoError(t, mkv.Write(time.Duration(i)*packetTime, true, p.payloads[0]))
 	}
-	samples := runFFmpeg(t, file, ffmpeg.Words("-f matroska -i - -ac 1 -f s8 -"))
+	require.NoError(t, mkv.Flush())
+	samples := runFFmpeg(t, file.Bytes(), ffmpeg.Words("-f matroska -i - -ac 1 -f s8 -"))
 	require.Len(t, samples, 960*len(packets))
 	quiet := 0
 	for i, s := range samples {

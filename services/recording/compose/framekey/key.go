@@ -47,7 +47,7 @@ func New(secret string) (*Key, error) {
 	return &Key{gcm}, err
 }
 
-// Decrypt returns the clear form of a frame of a file. The error wraps ErrKey or track.ErrFormat.
+// Decrypt returns the clear form of a frame of a file. The error wraps ErrKey or matroska.ErrFormat.
 func (k *Key) Decrypt(info track.Info, frame []byte) ([]byte, error) {
 	return info.Decrypt(frame, func(b []byte) ([]byte, error) { return k.open(info.Codec, b) })
 }

@@ -1,34 +1,38 @@
-package track
+package matroska
 
 import (
 	"encoding/binary"
 	"iter"
+	"math"
 	"math/bits"
 )
 
 // IDs of Matroska's elements (RFC 9559 §5.1).
 const (
-	idEBML           = 0x1a45dfa3
-	idSegment        = 0x18538067
-	idInfo           = 0x1549a966
-	idTimestampScale = 0x2ad7b1
-	idDuration       = 0x4489
-	idTracks         = 0x1654ae6b
-	idTrackEntry     = 0xae
-	idTrackNumber    = 0xd7
-	idCodecID        = 0x86
-	idCodecPrivate   = 0x63a2
-	idVideo          = 0xe0
-	idPixelWidth     = 0xb0
-	idPixelHeight    = 0xba
-	idAudio          = 0xe1
-	idChannels       = 0x9f
-	idCluster        = 0x1f43b675
-	idTimestamp      = 0xe7
-	idSimpleBlock    = 0xa3
-	idBlockGroup     = 0xa0
-	idBlock          = 0xa1
-	idReferenceBlock = 0xfb
+	idEBML              = 0x1a45dfa3
+	idSegment           = 0x18538067
+	idInfo              = 0x1549a966
+	idTimestampScale    = 0x2ad7b1
+	idDuration          = 0x4489
+	idTracks            = 0x1654ae6b
+	idTrackEntry        = 0xae
+	idTrackNumber       = 0xd7
+	idCodecID           = 0x86
+	idCodecPrivate      = 0x63a2
+	idCodecDelay        = 0x56aa
+	idContentEncodings  = 0x6d80
+	idVideo             = 0xe0
+	idPixelWidth        = 0xb0
+	idPixelHeight       = 0xba
+	idAudio             = 0xe1
+	idSamplingFrequency = 0xb5
+	idChannels          = 0x9f
+	idCluster           = 0x1f43b675
+	idTimestamp         = 0xe7
+	idSimpleBlock       = 0xa3
+	idBlockGroup        = 0xa0
+	idBlock             = 0xa1
+	idReferenceBlock    = 0xfb
 )
 
 // Flags of a block (RFC 9559 §10.2).
@@ -37,7 +41,8 @@ const (
 	lacingFlags  = 0x06
 )
 
-// vint is an integer of variable size, with its marker bit (RFC 8794 §4). An element is two of them, its ID and its size, and its data.
+// vint is an integer of variable size, with its marker bit (RFC 8794 §4). An element is two of them, its ID and its
+// size, and its data.
 //
 //	1xxx xxxx │ 01xx xxxx  xxxx xxxx │ 001x xxxx  xxxx xxxx  xxxx xxxx │ … up to eight bytes
 type vint struct {
@@ -62,6 +67,17 @@ func parseUint(b []byte) (v uint64) {
 		v = v<<8 | uint64(x)
 	}
 	return v
+}
+
+// parseFloat returns 0 unless b is a float of four or eight bytes.
+func parseFloat(b []byte) float64 {
+	switch len(b) {
+	case 4:
+		return float64(math.Float32frombits(binary.BigEndian.Uint32(b)))
+	case 8:
+		return math.Float64frombits(binary.BigEndian.Uint64(b))
+	}
+	return 0
 }
 
 // appendSize appends the size of an element, below 256 MB. A value of all ones would mean "unknown".
