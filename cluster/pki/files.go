@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // identityFiles holds the contents of the identity files.
@@ -18,7 +18,7 @@ func (c *Config) readIdentityFiles() (p identityFiles, err error) {
 		name string
 		into *string
 	}{{c.CAFile, &p.ca}, {c.CertFile, &p.cert}, {c.KeyFile, &p.key}} {
-		b, err := os.ReadFile(f.name)
+		b, err := userinput.ReadFile(f.name)
 		if err != nil {
 			return p, err
 		}
@@ -32,7 +32,7 @@ func (c *Config) readIssuer() (*meshnet.Issuer, error) {
 	if c.IssuerFile == "" {
 		return nil, nil // a missing issuer is not an error
 	}
-	b, err := os.ReadFile(c.IssuerFile)
+	b, err := userinput.ReadFile(c.IssuerFile)
 	if err != nil {
 		return nil, fmt.Errorf("mesh.issuer: %w", err)
 	}
@@ -45,7 +45,7 @@ func (c *Config) readIssuer() (*meshnet.Issuer, error) {
 
 // readKey returns the node's key, creating it if there is none.
 func (c *Config) readKey() ([]byte, error) {
-	b, err := os.ReadFile(c.KeyFile)
+	b, err := userinput.ReadFile(c.KeyFile)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return b, err
 	}

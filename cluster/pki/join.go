@@ -8,13 +8,13 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"os"
 	"strconv"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // errTemporary marks errors that may resolve by themselves.
@@ -40,7 +40,7 @@ const (
 
 // join asks each seed in turn for a certificate, until one grants it or returns an error that every other node would return too.
 func (c *Config) join(ctx context.Context, log *slog.Logger) error {
-	text, err := os.ReadFile(c.TokenFile)
+	text, err := userinput.ReadFile(c.TokenFile)
 	if err != nil {
 		return fmt.Errorf("mesh.join_token_file: %w", err)
 	}

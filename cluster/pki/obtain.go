@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/userinput"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -92,8 +92,8 @@ func (c *Config) Usable() error {
 // revokedByName reports whether the node's own files say that it is revoked. Its issuer must not undo that. A signature
 // would add nothing: whoever can write the list can also delete it.
 func (c *Config) revokedByName() bool {
-	text, _ := os.ReadFile(c.RevokedFile)
-	cert, _ := os.ReadFile(c.CertFile)
+	text, _ := userinput.ReadFile(c.RevokedFile)
+	cert, _ := userinput.ReadFile(c.CertFile)
 	var list meshnet.Revocations
 	return meshnet.ReadStatement(revokedKind, strings.TrimSpace(string(text)), &list) == nil && list.RevokesNode(cert)
 }
@@ -117,7 +117,7 @@ func (c *Config) certifySelf(issuer *meshnet.Issuer, log *slog.Logger) error {
 
 // accept validates a new certificate and writes it, along with the mesh CAs if the node does not have them.
 func (c *Config) accept(chain, cas, key []byte) error {
-	have, err := os.ReadFile(c.CAFile)
+	have, err := userinput.ReadFile(c.CAFile)
 	if err == nil {
 		_, err = meshnet.NewIdentity(have, chain, key)
 	}

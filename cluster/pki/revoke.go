@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // revokedKind starts every list of revocations; the number is its version.
@@ -129,7 +129,7 @@ func parseRevoked(id *meshnet.Identity, text string) (revoked, error) {
 
 // readRevoked reads the stored list. The file does not exist until something is revoked.
 func (c *Config) readRevoked(id *meshnet.Identity) (revoked, error) {
-	b, err := os.ReadFile(c.RevokedFile)
+	b, err := userinput.ReadFile(c.RevokedFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return revoked{}, nil
 	} else if err != nil {

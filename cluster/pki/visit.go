@@ -6,11 +6,11 @@ import (
 	"encoding/pem"
 	"errors"
 	"net/netip"
-	"os"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // Member describes a member of the mesh and the path to it, as far as this is public.
@@ -84,7 +84,7 @@ func (c *Config) meshCA() (f meshnet.Fingerprint, err error) {
 			return meshnet.FingerprintOf(root), nil
 		}
 	}
-	text, err := os.ReadFile(c.TokenFile)
+	text, err := userinput.ReadFile(c.TokenFile)
 	if err != nil {
 		return f, err
 	}

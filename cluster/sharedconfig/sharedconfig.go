@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/meridian-sfu/meridian/internal/seal"
 )
@@ -74,5 +75,11 @@ func Open(secret string, sealed []byte) (Document, error) {
 	if err != nil {
 		return Document{}, errDamaged
 	}
-	return Document{e.Version, text, sealed}, nil
+	return Document{e.Version, []byte(asRelease04Read.Replace(string(text))), sealed}, nil
 }
+
+// asRelease04Read keeps the meaning of what release 0.4 stored: it took some invisible characters for spaces, and
+// deleted others, also in secrets. Later releases store them only in comments.
+var asRelease04Read = strings.NewReplacer(
+	"\u00a0", " ", "\u202f", " ", "\u3000", " ", "\u200b", "", "\u2060", "", "\ufeff", "",
+)

@@ -12,11 +12,11 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // Names of the files written by CA.Save.
@@ -65,11 +65,11 @@ func NewCA(name string, ttl time.Duration) (*CA, error) {
 
 // LoadCA reads the files written by Save. Errors name the file and the cause.
 func LoadCA(certFile, keyFile string) (*CA, error) {
-	certPEM, err := os.ReadFile(certFile)
+	certPEM, err := userinput.ReadFile(certFile)
 	if err != nil {
 		return nil, fmt.Errorf("meshnet: read CA certificate: %w", err)
 	}
-	keyPEM, err := os.ReadFile(keyFile)
+	keyPEM, err := userinput.ReadFile(keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("meshnet: read CA key: %w", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // Identity holds a node's certificate and key, and the CAs and revocations by which it trusts peers. It is immutable and safe for
@@ -36,7 +36,7 @@ const maxBundle = 8
 func LoadIdentity(caFile, certFile, keyFile string) (*Identity, error) {
 	var pems [3][]byte
 	for i, f := range []struct{ what, name string }{{"CA certificate", caFile}, {"node certificate", certFile}, {"node key", keyFile}} {
-		b, err := os.ReadFile(f.name)
+		b, err := userinput.ReadFile(f.name)
 		if err != nil {
 			return nil, fmt.Errorf("meshnet: read %s: %w", f.what, err)
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/text/encoding/unicode"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -77,6 +78,22 @@ func TestIssueEndsWithCA(t *testing.T) {
 	require.NoError(t, err)
 	require.Less(t, time.Until(c.NotAfter), 2*time.Hour)
 	require.Greater(t, time.Since(c.NotBefore), 4*time.Minute, "starts earlier against clock skew")
+}
+
+func TestPEMAsPowerShellSavesIt(t *testing.T) {
+	dir, ca := t.TempDir(), testCA(t)
+	require.NoError(t, ca.Save(dir))
+	cert, key := filepath.Join(dir, CACertFile), filepath.Join(dir, CAKeyFile)
+	for _, name := range []string{cert, key} {
+		text, err := os.ReadFile(name)
+		require.NoError(t, err)
+		text, err = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes(text)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(name, text, 0o600))
+	}
+	again, err := LoadCA(cert, key)
+	require.NoError(t, err)
+	require.Equal(t, ca.CertPEM(), again.CertPEM())
 }
 
 func TestNewIdentity(t *testing.T) {

@@ -1,8 +1,11 @@
 // Package userinput parses input written by people: YAML files, durations, and misspelled names, also in HTTP requests.
 //
-//	file ── text: any encoding ──▶ parse ── check against the Go type ──▶ value, and every problem with its line and how to fix it
+//	file ── text: UTF-8 or UTF-16 ──▶ parse ── check against the Go type ──▶ value, and every problem with its line and how to fix it
 //
 // # Entry points
+//
+// [Text] and [ReadFile] decode every file that people write or copy; [ExactText] and [ReadSecretFile] also refuse what
+// they cannot decode. Nothing is guessed or repaired.
 //
 // [DecodeYAML] reads a file into a struct or map; [Duration] is a duration in files and flags; [Nearest] finds the known word
 // closest to a misspelled one; [Fields.CheckJSON] and [CheckQuery] report the names in a request that its route does not know.
@@ -10,7 +13,7 @@
 // # Units and limits
 //
 // Durations have the units of [time.ParseDuration], and d (24 h) and w (7 d). If text is expected, errors never quote the value,
-// because it may be a secret. The package opens no files and starts no goroutines.
+// because it may be a secret. The package starts no goroutines.
 //
 // # References
 //

@@ -21,7 +21,7 @@ func parse(text string) (*yaml.Node, error) {
 				return again, nil
 			}
 		}
-		return nil, explain(text, err)
+		return nil, err
 	}
 	return doc, nil
 }
@@ -63,9 +63,12 @@ var (
 )
 
 // explain describes common mistakes for which the parser only reports what it expected. It does not quote values.
-func explain(text string, err error) error {
-	lines := strings.Split(strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n"), "\n")
+func explain(lines []string, err error) error {
 	for i, line := range lines {
+		beforeComment, _, _ := strings.Cut(line, "#")
+		if err := checkLine(i+1, beforeComment); err != nil {
+			return err
+		}
 		indent := line[:len(line)-len(strings.TrimLeft(line, " \t"))]
 		switch rest := line[len(indent):]; {
 		case strings.Contains(indent, "\t") && rest != "" && rest[0] != '#':

@@ -2,42 +2,58 @@ package userinput
 
 import (
 	"bytes"
-	"encoding/binary"
-	"strings"
-	"unicode/utf16"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/runes"
+	"golang.org/x/text/transform"
 )
 
-// Text converts a text file to UTF-8 without a byte order mark, whichever editor saved it. Bytes of older encodings, which cannot
-// be identified, become U+FFFD.
-func Text(data []byte) []byte {
-	if order := utf16Order(data); order != nil {
-		units := make([]uint16, len(data)/2)
-		for i := range units {
-			units[i] = order.Uint16(data[2*i:])
-		}
-		data = []byte(string(utf16.Decode(units)))
+// Text decodes UTF-8, or UTF-16 with a byte order mark, and drops that mark. Bytes of other encodings become U+FFFD,
+// which does no harm in a comment.
+func Text(data []byte) ([]byte, error) {
+	text, _, err := transform.Bytes(transform.Chain(unicode.BOMOverride(transform.Nop), runes.ReplaceIllFormed()), data)
+	if at := bytes.IndexByte(text, 0); at >= 0 {
+		return nil, fmt.Errorf("line %d has a zero byte, so this is binary, UTF-32, or UTF-16 without a byte order mark: %s",
+			lineOf(text, at), saveAsUTF8)
 	}
-	data = bytes.TrimPrefix(data, []byte("\ufeff"))
-	if !utf8.Valid(data) {
-		data = bytes.ToValidUTF8(data, []byte(string(utf8.RuneError)))
-	}
-	return data
+	return text, err
 }
 
-// utf16Order returns the byte order of UTF-16 text, detected by its byte order mark or by the zero byte in the first letter, or nil
-// for other encodings.
-func utf16Order(data []byte) binary.ByteOrder {
-	switch {
-	case len(data) < 2:
-		return nil
-	case data[0] == 0xff && data[1] == 0xfe, data[0] != 0 && data[1] == 0:
-		return binary.LittleEndian
-	case data[0] == 0xfe && data[1] == 0xff, data[0] == 0 && data[1] != 0:
-		return binary.BigEndian
+// ExactText is Text for content in which every character counts, such as a secret. It refuses other encodings.
+func ExactText(data []byte) ([]byte, error) {
+	text, err := Text(data)
+	if at := bytes.IndexRune(text, utf8.RuneError); at >= 0 {
+		return nil, notUTF8(lineOf(text, at))
 	}
-	return nil
+	return text, err
 }
 
-// invisible replaces invisible characters that are often copied from web pages and documents.
-var invisible = strings.NewReplacer("\u00a0", " ", "\u202f", " ", "\u3000", " ", "\u200b", "", "\u2060", "", "\ufeff", "")
+// ReadFile returns the Text of a file. Errors name the file.
+func ReadFile(name string) ([]byte, error) { return readFile(name, Text) }
+
+// ReadSecretFile returns the ExactText of a file. Errors name the file.
+func ReadSecretFile(name string) ([]byte, error) { return readFile(name, ExactText) }
+
+func readFile(name string, decode func([]byte) ([]byte, error)) ([]byte, error) {
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	if data, err = decode(data); err != nil {
+		return nil, &fs.PathError{Op: "read", Path: name, Err: err}
+	}
+	return data, nil
+}
+
+const saveAsUTF8 = "save it as UTF-8"
+
+func notUTF8(line int) error { return fmt.Errorf("line %d is not UTF-8: %s", line, saveAsUTF8) }
+
+var lineEnd = regexp.MustCompile(`\r\n?|\n`)
+
+func lineOf(text []byte, offset int) int { return len(lineEnd.FindAllIndex(text[:offset], -1)) + 1 }

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -40,7 +39,24 @@ func DecodeYAML(data []byte, into any, keysAt string) error {
 }
 
 // ParseYAML returns the tree of a file, or nil if the file is empty. It is for files whose keys no Go type describes.
-func ParseYAML(data []byte) (*yaml.Node, error) { return parse(invisible.Replace(string(Text(data)))) }
+func ParseYAML(data []byte) (*yaml.Node, error) {
+	text, err := Text(data)
+	if err != nil {
+		return nil, err
+	}
+	lines := lineEnd.Split(string(text), -1)
+	root, err := parse(maskInvisible(string(text)))
+	if err != nil {
+		return nil, explain(lines, err)
+	}
+	if root == nil {
+		return nil, nil
+	}
+	if err := checkReadable(root, lines); err != nil {
+		return nil, err
+	}
+	return root, nil
+}
 
 // Keys returns the full path of every key that can be read into a struct: "mesh.listen".
 func Keys(t reflect.Type) (paths []string) {
@@ -95,9 +111,6 @@ func (c *checker) check(n *yaml.Node, t reflect.Type, path, unit string) bool {
 		return c.check(n, t.Elem(), path, unit)
 	}
 	if n.Kind == yaml.ScalarNode {
-		if strings.ContainsRune(n.Value, utf8.RuneError) {
-			return c.bad(n, path, errors.New("the file is not UTF-8, so this value cannot be read: save it as UTF-8"))
-		}
 		if smart.MatchString(n.Value) && n.Style&(yaml.DoubleQuotedStyle|yaml.SingleQuotedStyle) == 0 {
 			return c.bad(n, path, errors.New(`the quotes are typographic: use "straight" ones`))
 		}

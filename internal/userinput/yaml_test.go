@@ -2,6 +2,7 @@ package userinput
 
 import (
 	"encoding/binary"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -52,9 +53,10 @@ func TestDecodeYAMLTolerance(t *testing.T) {
 		"CRLF":                   strings.ReplaceAll(plain, "\n", "\r\n"),
 		"CR":                     strings.ReplaceAll(plain, "\n", "\r"),
 		"UTF-16, marked":         string(utf16File("\ufeff"+plain, binary.LittleEndian)),
-		"UTF-16, big-endian":     string(utf16File(plain, binary.BigEndian)),
+		"UTF-16, big-endian":     string(utf16File("\ufeff"+plain, binary.BigEndian)),
 		"Windows-1252":           strings.ReplaceAll(plain, "ü", "\xfc"),
-		"no-break spaces":        strings.ReplaceAll(plain, "  ", "\u00a0\u00a0"),
+		"marked, Windows-1252":   "\ufeff" + strings.ReplaceAll(plain, "ü", "\xfc"),
+		"no-break in a comment":  strings.ReplaceAll(plain, "# ", "#\u00a0"),
 		"address without quotes": strings.ReplaceAll(plain, `"[::]:7946"`, "[::]:7946"),
 		"numbers in quotes":      strings.ReplaceAll(plain, "7882", `"7882"`),
 		"yes":                    strings.ReplaceAll(plain, "true", "yes"),
@@ -81,6 +83,34 @@ func TestTextStaysAsWritten(t *testing.T) {
 		require.Equal(t, text, s.Name)
 		require.Equal(t, map[string]string{text: text}, s.Keys)
 	}
+}
+
+// Release 0.4 deleted these characters, or took them for spaces. Keeping one would turn its secret into another.
+func TestInvisibleCharactersAreRefusedOrMeant(t *testing.T) {
+	for _, r := range "\u00a0\u202f\u3000\u200b\u2060\ufeff" {
+		for _, line := range []string{
+			`name: "very-%csecret"`, `name: 'very-%csecret'`, `name: very-secret%c`, `name: "very-secret"%c`,
+			"name:%cvery-secret", "%cname: very-secret", `keys: {"a%c": very-secret}`,
+		} {
+			_, err := decode("share: 1\n" + fmt.Sprintf(line, r) + "\nminutes: 1\n")
+			require.ErrorContains(t, err, fmt.Sprintf("line 2 has an invisible character, %U", r), line)
+			require.NotContains(t, err.Error(), "secret")
+		}
+		s, err := decode(fmt.Sprintf(`name: "very-\u%04xsecret"`, r))
+		require.NoError(t, err)
+		require.Equal(t, "very-"+string(r)+"secret", s.Name)
+	}
+	_, err := decode("#\u00a0a comment\nname: |\n  first\n  sec\u200bond\n")
+	require.ErrorContains(t, err, "line 4 has an invisible character")
+	_, err = decode("#\u00a0a comment\nlisten:\n\tport: 1\n")
+	require.ErrorContains(t, err, "line 3 is indented with a tab")
+}
+
+func TestOtherEncodingsAreNamed(t *testing.T) {
+	_, err := ParseYAML([]byte("a: b\nc: [s\xe9cret]\n"))
+	require.ErrorContains(t, err, "line 2 is not UTF-8")
+	_, err = ParseYAML(utf16File("a: b\n", binary.LittleEndian))
+	require.ErrorContains(t, err, "line 1 has a zero byte")
 }
 
 func TestDecodeYAMLErrors(t *testing.T) {

@@ -81,8 +81,11 @@ func parse(data []byte) (times []time.Duration, err error) {
 	if len(data) > maxFileBytes {
 		return nil, fmt.Errorf("is larger than %d MiB: keep its first lines", maxFileBytes>>20)
 	}
+	if data, err = userinput.Text(data); err != nil {
+		return nil, err
+	}
 	line, last := 0, time.Duration(0)
-	for text := range bytes.Lines([]byte(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(userinput.Text(data))))) {
+	for text := range bytes.Lines([]byte(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data)))) {
 		line++
 		if text = bytes.TrimSpace(text); len(text) == 0 {
 			continue

@@ -15,6 +15,7 @@ import (
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // openCA loads the mesh CA from a folder.
@@ -155,7 +156,7 @@ sent. Nodes use only the latest list, so --tell first adds the entries of that n
 				return err
 			}
 			file := filepath.Join(dir, RevokedFile)
-			list, err := os.ReadFile(file)
+			list, err := userinput.ReadFile(file)
 			if err != nil && (what == (pki.Revocation{}) || !errors.Is(err, os.ErrNotExist)) {
 				return err
 			}
@@ -221,7 +222,7 @@ func revocation(node, issuer, token string) (what pki.Revocation, err error) {
 		if f, err := meshnet.ParseFingerprint(issuer); err == nil {
 			return pki.Revocation{Issuer: f}, nil
 		}
-		text, err := os.ReadFile(issuer)
+		text, err := userinput.ReadFile(issuer)
 		if err != nil {
 			return what, cli.UsageError("--issuer: %w", err)
 		}

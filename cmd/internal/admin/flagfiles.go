@@ -20,7 +20,10 @@ func readFlagFile(flag, name string) (string, error) {
 	if err != nil {
 		return "", cli.UsageError("%s: %w", flag, err)
 	}
-	return string(userinput.Text(data)), nil
+	if data, err = userinput.ExactText(data); err != nil {
+		return "", cli.UsageError("%s: %s: %w", flag, name, err)
+	}
+	return string(data), nil
 }
 
 // readSecretFile returns the one line of a file.

@@ -101,8 +101,11 @@ func applyShared(cmd *cobra.Command, cfg *node.Config, file string) error {
 	if err != nil {
 		return err
 	}
+	if text, err = userinput.Text(text); err != nil {
+		return cli.UsageError("%s: %w", file, err)
+	}
 	before := cfg.Shared.Document
-	if text = userinput.Text(text); before.Equal(text) {
+	if before.Equal(text) {
 		cmd.Println("There is no change.")
 		return nil
 	}

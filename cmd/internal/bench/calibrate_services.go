@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -49,11 +48,11 @@ func readBase(base string, services []string, machine string) (plan.Calibration,
 	case base == "built-in":
 		return plan.DefaultCalibration(), nil
 	}
-	b, err := os.ReadFile(base)
+	b, err := userinput.ReadFile(base)
 	if err != nil {
 		return plan.Calibration{}, cli.UsageError("--base: %w\n'meridian bench calibrate' without --base creates one", err)
 	}
-	c, err := plan.ParseCalibration(userinput.Text(b))
+	c, err := plan.ParseCalibration(b)
 	if err != nil {
 		return c, cli.UsageError("%s:\n%w", base, err)
 	}

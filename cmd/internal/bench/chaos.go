@@ -18,6 +18,7 @@ import (
 	"github.com/meridian-sfu/meridian/bench/chaos"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // chaosFlags is the command line of 'meridian chaos'.
@@ -173,7 +174,7 @@ func (f *chaosFlags) showFiles(cmd *cobra.Command, files []string) error {
 	}
 	reports := make([]chaos.Report, len(files))
 	for i, name := range files {
-		text, err := os.ReadFile(name)
+		text, err := userinput.ReadFile(name)
 		if err != nil {
 			return err
 		}

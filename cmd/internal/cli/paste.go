@@ -26,7 +26,11 @@ func ReadPasted(cmd *cobra.Command, prompt string) (string, error) {
 	}()
 	select {
 	case text := <-pasted:
-		return string(userinput.Text(text)), nil
+		text, err := userinput.ExactText(text)
+		if err != nil {
+			return "", UsageError("standard input: %w", err)
+		}
+		return string(text), nil
 	case <-cmd.Context().Done():
 		return "", cmd.Context().Err()
 	}

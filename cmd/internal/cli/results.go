@@ -42,11 +42,11 @@ func SaveJSON(name string, result any) error { return SaveResult(name, result, P
 
 // ReadJSON decodes a file.
 func ReadJSON(name string, into any) error {
-	text, err := os.ReadFile(name)
+	text, err := userinput.ReadFile(name)
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(userinput.Text(text), into); err != nil {
+	if err := json.Unmarshal(text, into); err != nil {
 		return fmt.Errorf("%s is not the JSON that this command reads: %w", name, err)
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/userinput"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/certificate"
 )
@@ -195,7 +196,7 @@ func (r *Findings) checkIdentity(cfg *node.Config) {
 // checkJoinMeans checks the means by which a node without a valid certificate gets one: its issuer, or else its join token.
 func (r *Findings) checkJoinMeans(cfg *node.Config) {
 	if name := cfg.Mesh.IssuerFile; name != "" {
-		text, err := os.ReadFile(name)
+		text, err := userinput.ReadFile(name)
 		if err != nil {
 			r.bad("mesh.issuer: %w", err)
 			return
@@ -211,7 +212,7 @@ func (r *Findings) checkJoinMeans(cfg *node.Config) {
 		}
 		return
 	}
-	text, err := os.ReadFile(cfg.Mesh.JoinTokenFile)
+	text, err := userinput.ReadFile(cfg.Mesh.JoinTokenFile)
 	if err != nil {
 		r.bad("mesh.join_token_file: %w", err)
 		return

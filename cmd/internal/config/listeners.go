@@ -5,11 +5,11 @@ import (
 	"errors"
 	"net/netip"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/userinput"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/certificate"
 	"github.com/meridian-sfu/meridian/sfu/turn"
@@ -112,8 +112,8 @@ func (f *File) listeners(cfg *node.Config, fail func(key string, err error)) {
 }
 
 func readPair(cert, key string) (certPEM, keyPEM []byte, err error) {
-	certPEM, err = os.ReadFile(cert)
-	keyPEM, keyErr := os.ReadFile(key)
+	certPEM, err = userinput.ReadFile(cert)
+	keyPEM, keyErr := userinput.ReadFile(key)
 	return certPEM, keyPEM, cmp.Or(err, keyErr)
 }
 

@@ -91,11 +91,11 @@ func (s Source) addShared(c *Loaded, data []byte) (*node.SharedConfig, error) {
 }
 
 func (f *File) sharedKey() (string, error) {
-	text, err := os.ReadFile(f.Mesh.SharedKey)
+	text, err := userinput.ReadSecretFile(f.Mesh.SharedKey)
 	if err != nil {
 		return "", fmt.Errorf("mesh.shared_key_file: %w", err)
 	}
-	return strings.TrimSpace(string(userinput.Text(text))), nil
+	return strings.TrimSpace(string(text)), nil
 }
 
 func (s Source) openShared(f *File) (key string, doc sharedconfig.Document, err error) {

@@ -9,6 +9,29 @@ import (
 	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 )
 
+// Release 0.4 stored invisible characters, and left them out when it read the text.
+func TestStoredSecretStaysWhatItWas(t *testing.T) {
+	const secret = "a-secret-that-has-thirty-two-characters"
+	text := []byte("keys:\n\u00a0\u00a0app: \"" + secret + "\u200b\"")
+	_, err := ParseShared(text)
+	require.ErrorContains(t, err, "line 2 has an invisible character", "in a new text")
+
+	doc, err := sharedconfig.Seal("key", 1, text)
+	require.NoError(t, err)
+	t.Chdir(t.TempDir())
+	for name, content := range map[string]string{
+		"meridian.yaml": "node: {id: a, region: us-east}\ndata_dir: .\nhttp: {listen: '127.0.0.1:1'}\n" +
+			"mesh: {listen: '127.0.0.1:1', bootstrap: true, shared_key_file: key}",
+		"key":                 "\xff\xfek\x00e\x00y\x00",
+		sharedconfig.FileName: string(doc.Sealed),
+	} {
+		require.NoError(t, os.WriteFile(name, []byte(content), 0o600))
+	}
+	c, err := Source{File: "meridian.yaml"}.Read()
+	require.NoError(t, err)
+	require.EqualValues(t, map[string]string{"app": secret}, c.Node.Keys)
+}
+
 func TestOwnKeysWinOverSharedOnes(t *testing.T) {
 	const secret = "a-secret-that-has-thirty-two-characters"
 	t.Chdir(t.TempDir())

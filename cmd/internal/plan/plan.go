@@ -188,11 +188,11 @@ func (f *planFlags) readCalibration() (plan.Calibration, error) {
 	if f.calibration == "" {
 		return plan.DefaultCalibration(), nil
 	}
-	b, err := os.ReadFile(f.calibration)
+	b, err := userinput.ReadFile(f.calibration)
 	if err != nil {
 		return plan.Calibration{}, cli.UsageError("--calibration: %w\n'meridian bench calibrate' creates one", err)
 	}
-	c, err := plan.ParseCalibration(userinput.Text(b))
+	c, err := plan.ParseCalibration(b)
 	if err != nil {
 		return c, cli.UsageError("%s:\n%w", f.calibration, err)
 	}

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/userinput"
 	"github.com/meridian-sfu/meridian/node"
 )
 
@@ -121,7 +121,7 @@ func (l *joinLine) mint(i *pki.Invitation, cfg *node.Config, ca *meshnet.CA) (st
 	if cfg.Mesh.IssuerFile == "" {
 		return "", cli.UsageError("this node is an edge, and has no intermediate CA: run this on another node")
 	}
-	text, err := os.ReadFile(cfg.Mesh.IssuerFile)
+	text, err := userinput.ReadFile(cfg.Mesh.IssuerFile)
 	if err != nil {
 		return "", cli.UsageError("mesh.issuer: %w", err)
 	}

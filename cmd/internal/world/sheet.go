@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"encoding/csv"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/meridian-sfu/meridian/internal/userinput"
 )
@@ -27,7 +27,11 @@ func readSheet(data []byte) ([]row, error) {
 	if bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0")) {
 		return nil, errors.New("this is a workbook or an archive: save the sheet as CSV")
 	}
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(decode(data))
+	data, err := userinput.ExactText(data)
+	if err != nil {
+		return nil, fmt.Errorf(`%w, in Excel as "CSV UTF-8"`, err)
+	}
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
 	var rows []row
 	most := 0
 	for _, separator := range "\t;|," { // The comma loses a tie, because it may be a decimal comma.
@@ -42,18 +46,6 @@ func readSheet(data []byte) ([]row, error) {
 		}
 	}
 	return dropEmptyColumns(rows), nil
-}
-
-// decode takes a file that is neither UTF-8 nor UTF-16 for Latin-1, which has the letters of Excel's plain CSV in western locales.
-func decode(data []byte) string {
-	if utf8.Valid(data) || bytes.Contains(data, []byte{0}) {
-		return string(userinput.Text(data))
-	}
-	letters := make([]rune, len(data))
-	for i, b := range data {
-		letters[i] = rune(b)
-	}
-	return string(letters)
 }
 
 // noValue has the ways to write that nothing was measured. "NA" is also Namibia, so only a cell for a number may have it.

@@ -27,7 +27,7 @@ func TestTablesAsSpreadsheetsSaveThem(t *testing.T) {
 	for name, text := range map[string]string{
 		"list":                "from,to,ms\nLahore,Delhi,178.5\nSão Paulo,Frankfurt,200\n",
 		"no header":           "Lahore,Delhi,178.5\nsao paulo,eu-central-1,200",
-		"German Excel":        "sep=;\r\nVon;Nach;ms\r\nLahore;Delhi;178,5\r\nS\xe3o Paulo;Frankfurt;200,0\r\n;;\r\n",
+		"German Excel":        "sep=;\r\nVon;Nach;ms\r\nLahore;Delhi;178,5\r\nSão Paulo;Frankfurt;200,0\r\n;;\r\n",
 		"title and note":      "\ufeffPings,,,\n,,,\n,From,To,RTT (ms)\n,Lahore,Delhi,178.5 ms\n,São Paulo,Frankfurt,2.00E+02\n,,,\nSource: our probes,,,\n",
 		"other columns":       "min ms,avg ms,Destination,Source\r1,\"178,5\",Delhi,\"Lahore, PK\"\r1,200,Frankfurt,São Paulo\r",
 		"median":              "Lahore,Delhi,170\nDelhi,Lahore,178.5\nLahore,Delhi,900\nBrazil,Frankfurt,200\nNew York,Delhi,#N/A",
@@ -49,6 +49,7 @@ func TestWrongTables(t *testing.T) {
 		"":                                   "no RTTs found",
 		"from,to,ms\n":                       "no RTTs found",
 		"PK\x03\x04":                         "save the sheet as CSV",
+		"from,to,ms\nS\xe3o Paulo,Paris,200": "line 2 is not UTF-8",
 		"Lahorre,Delhi,178\nCairo,Paris,60":  `line 1: "Lahorre" is not a country or a city of 100,000 people: did you mean "Lahore"?`,
 		",Delhi,Pariss\nLahore,178,130":      `did you mean "Paris"?`,
 		"Hyderabad,Delhi,30":                 `"Hyderabad, IN" or "Hyderabad, PK"`,

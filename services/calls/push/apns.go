@@ -15,6 +15,7 @@ import (
 	"github.com/sideshow/apns2"
 	"github.com/sideshow/apns2/token"
 
+	"github.com/meridian-sfu/meridian/internal/userinput"
 	"github.com/meridian-sfu/meridian/services/calls/call"
 	"github.com/meridian-sfu/meridian/services/calls/user"
 )
@@ -44,7 +45,11 @@ func newAPNs(cfg APNsConfig, client *http.Client) (*apns, error) {
 	if cfg.KeyFile == "" || cfg.KeyID == "" || cfg.TeamID == "" || cfg.Topic == "" {
 		return nil, errors.New("needs key_file, key_id, team_id and topic")
 	}
-	key, err := token.AuthKeyFromFile(cfg.KeyFile)
+	text, err := userinput.ReadFile(cfg.KeyFile)
+	if err != nil {
+		return nil, fmt.Errorf("key_file: %w", err)
+	}
+	key, err := token.AuthKeyFromBytes(text)
 	if err != nil {
 		return nil, fmt.Errorf("key_file must be the .p8 file of Apple's signing key: %w", err)
 	}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/jwt"
 
+	"github.com/meridian-sfu/meridian/internal/userinput"
 	"github.com/meridian-sfu/meridian/services/calls/call"
 	"github.com/meridian-sfu/meridian/services/calls/user"
 )
@@ -55,7 +56,12 @@ func fcmWith(text []byte, source, server string, client *http.Client) (*fcm, err
 		Key      string `json:"private_key"`
 		TokenURL string `json:"token_uri"`
 	}
-	if json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &account) != nil || account.Project == "" || account.Email == "" || account.Key == "" || account.TokenURL == "" {
+	text, err := userinput.Text(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", source, err)
+	}
+	err = json.Unmarshal(text, &account)
+	if err != nil || account.Project == "" || account.Email == "" || account.Key == "" || account.TokenURL == "" {
 		return nil, fmt.Errorf("%s is not the key of a service account: Firebase's console makes one under Project settings, Service accounts", source)
 	}
 	signer := jwt.Config{

@@ -22,6 +22,8 @@ import (
 	"path"
 	"slices"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // Format is the version of the format. Readers ignore events and fields that they do not know, and refuse a higher version.
@@ -142,7 +144,10 @@ func Read(leg string, r io.Reader) (events []Event, err error) {
 
 // Parse reads a line of a leg's timeline.
 func Parse(leg string, line []byte) (e Event, err error) {
-	if err := json.Unmarshal(bytes.TrimPrefix(line, []byte("\ufeff")), &e); err != nil {
+	if line, err = userinput.Text(line); err != nil {
+		return e, err
+	}
+	if err := json.Unmarshal(line, &e); err != nil {
 		return e, err
 	}
 	switch {

@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // This file translates ports and addresses.
@@ -280,7 +281,7 @@ func (t *translator) iceServers() {
 		}
 		s := iceServer{URLs: []string{scheme + net.JoinHostPort(r["host"], cmp.Or(r["port"], port)) + "?transport=" + transport}}
 		if s.Secret = strings.TrimSpace(r["secret"]); s.Secret == "" && r["secret_file"] != "" {
-			secret, err := os.ReadFile(r["secret_file"])
+			secret, err := userinput.ReadSecretFile(r["secret_file"])
 			if s.Secret = strings.TrimSpace(string(secret)); s.Secret == "" {
 				t.bad(path, "the secret_file %s has no secret: %v", r["secret_file"], cmp.Or[any](err, "it is empty"))
 			}

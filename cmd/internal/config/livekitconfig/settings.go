@@ -75,7 +75,11 @@ func (s *settings) override(f Flag, name, text string) {
 	k, _ := keyAt(f.path)
 	value := &yaml.Node{Kind: yaml.ScalarNode, Value: text}
 	if f.path == "keys" {
-		if parsed, _ := userinput.ParseYAML([]byte(text)); parsed != nil { // otherwise apiKeys says how to write them
+		switch parsed, err := userinput.ParseYAML([]byte(text)); {
+		case errors.Is(err, userinput.ErrInvisible):
+			s.errs = append(s.errs, fmt.Errorf("%s: %w", name, err))
+			return
+		case parsed != nil: // otherwise apiKeys says how to write them
 			value = parsed
 		}
 	}

@@ -186,6 +186,14 @@ func TestRestrictionsThatTheNodeLacksAreErrors(t *testing.T) {
 	}
 }
 
+func TestInvisibleCharacterInASecretIsNamed(t *testing.T) {
+	for _, in := range []Input{input("keys: {app: 'hunter\u200b2'}"), input("", "LIVEKIT_KEYS=app: hunter\u200b2")} {
+		_, err := Translate(in)
+		require.ErrorContains(t, err, "line 1 has an invisible character, U+200B")
+		require.NotContains(t, err.Error(), "hunter")
+	}
+}
+
 func TestErrors(t *testing.T) {
 	for want, in := range map[string]Input{
 		`line 3: unknown key "room.auto_creat": did you mean "room.auto_create"?`: input(withKeys + "room:\n  auto_creat: false"),
