@@ -177,7 +177,7 @@ func (t *trial) begin(ctx context.Context) error {
 		return fmt.Errorf("failover: media does not take the expected route: video %v, audio %v from %q and %q", t.videoSink.receiving(),
 			t.audioSink.receiving(), t.from(t.video), t.from(t.audio))
 	}
-	return sleep(ctx, settleTime+time.Duration(t.rnd.Int64N(int64(time.Second))))
+	return wait.Sleep(ctx, settleTime+time.Duration(t.rnd.Int64N(int64(time.Second))))
 }
 
 // sourceID returns an ID for which the watcher's node pulls from its neighbour, if there is one.
@@ -235,7 +235,7 @@ func (t *trial) fail(ctx context.Context, o *Outcome) error {
 	} else {
 		t.kill(victim)
 	}
-	if err := sleep(ctx, t.cfg.Outage); err != nil {
+	if err := wait.Sleep(ctx, t.cfg.Outage); err != nil {
 		return err
 	}
 	healed := time.Now()
@@ -247,7 +247,7 @@ func (t *trial) fail(ctx context.Context, o *Outcome) error {
 	t.heal(origin, watcher)
 	o.Returned = t.wait(ctx, returnTime, t.ready)
 	o.ReturnedIn = millis(time.Since(healed))
-	if err := sleep(ctx, 2*time.Second); err != nil { // by then the previous route is closed
+	if err := wait.Sleep(ctx, 2*time.Second); err != nil { // by then the previous route is closed
 		return err
 	}
 	o.BackVideo, o.BackAudio = millis(t.videoSink.gap(healed, time.Now())), millis(t.audioSink.gap(healed, time.Now()))
@@ -256,14 +256,9 @@ func (t *trial) fail(ctx context.Context, o *Outcome) error {
 
 func (t *trial) wait(ctx context.Context, most time.Duration, f func() bool) bool {
 	for end := time.Now().Add(most); !f(); {
-		if time.Now().After(end) || sleep(ctx, polling) != nil {
+		if time.Now().After(end) || wait.Sleep(ctx, polling) != nil {
 			return false
 		}
 	}
 	return true
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	wait.For(ctx, d)
-	return ctx.Err()
 }

@@ -3,6 +3,7 @@ package plan
 import (
 	"errors"
 	"fmt"
+	"math"
 )
 
 // Point is a measured load.
@@ -77,7 +78,7 @@ func leastSquares(a [][]float64, b []float64, some float64) []float64 {
 				left[i] -= a[i][j] / scale[i] * (next - x[j])
 			}
 			if next != x[j] {
-				moved = max(moved, abs(next-x[j])/max(next, x[j]))
+				moved = max(moved, math.Abs(next-x[j])/max(next, x[j]))
 			}
 			x[j] = next
 		}
@@ -87,5 +88,3 @@ func leastSquares(a [][]float64, b []float64, some float64) []float64 {
 	}
 	return x
 }
-
-func abs(v float64) float64 { return max(v, -v) }
