@@ -15,14 +15,17 @@ export GOFLAGS := $(strip $(filter-out $(SHARED),$(GOFLAGS)) $(SHARED))
 export GOLANGCI_LINT_CACHE := $(TOOLS)/lint-cache$(subst /,-,$(CURDIR))
 export BUF_CACHE_DIR := $(TOOLS)/buf-cache
 
-GOLANGCI  := golangci-lint-v2.16.0
-GOFUMPT   := gofumpt-v0.12.0
-BUF       := buf-v1.76.0
-PROTOCGO  := protoc-gen-go-v1.36.12
-GOTESTSUM := gotestsum-v1.13.0
-NFPM      := nfpm-v2.48.0
-TFDOCS    := terraform-docs-v0.20.0
-PEER      := livekit-server-v1.13.3
+# Each tool is pinned by a tool directive in scripts/tools/NAME/go.mod. Its file has the version in its name, so that
+# make installs a new one.
+pinned     = $(1)-$(shell scripts/tool-version $(1))
+GOLANGCI  := $(call pinned,golangci-lint)
+GOFUMPT   := $(call pinned,gofumpt)
+BUF       := $(call pinned,buf)
+PROTOCGO  := $(call pinned,protoc-gen-go)
+GOTESTSUM := $(call pinned,gotestsum)
+NFPM      := $(call pinned,nfpm)
+TFDOCS    := $(call pinned,terraform-docs)
+PEER      := $(call pinned,livekit-server)
 
 .PHONY: help check build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-race-slow test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-model test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-bill bench-ingress bench-scenes bench-call bench-mobile bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
 
@@ -246,24 +249,11 @@ soak: ## simulate eight hours of churn between nodes (about five minutes)
 
 tools: $(TOOLS)/$(GOLANGCI) $(TOOLS)/$(GOFUMPT) $(TOOLS)/$(BUF) $(TOOLS)/$(PROTOCGO) $(TOOLS)/$(GOTESTSUM) ## install the linters and generators that this repository uses
 
-$(TOOLS)/$(PEER):
-	scripts/install-tool $@ github.com/livekit/livekit-server/cmd/server@v1.13.3
-$(TOOLS)/$(GOLANGCI):
-	scripts/install-tool $@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
-$(TOOLS)/$(GOFUMPT):
-	scripts/install-tool $@ mvdan.cc/gofumpt@v0.12.0
+$(addprefix $(TOOLS)/,$(GOLANGCI) $(GOFUMPT) $(PROTOCGO) $(GOTESTSUM) $(NFPM) $(TFDOCS) $(PEER)):
+	scripts/install-tool $@ $(firstword $(subst -v, ,$(@F)))
+
 $(TOOLS)/$(BUF):
-	scripts/install-buf $@ 1.76.0
-$(TOOLS)/$(PROTOCGO):
-	scripts/install-tool $@ google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
-$(TOOLS)/$(GOTESTSUM):
-	scripts/install-tool $@ gotest.tools/gotestsum@v1.13.0
-
-$(TOOLS)/$(NFPM):
-	scripts/install-tool $@ github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
-
-$(TOOLS)/$(TFDOCS):
-	scripts/install-module-tool $@ terraform/tools/terraform-docs github.com/terraform-docs/terraform-docs
+	scripts/install-buf $@ $(BUF:buf-v%=%)
 
 clean: ## remove build results and tools
 	rm -rf bin dist web/node_modules $(TOOLS)

@@ -1,5 +1,5 @@
 // Builds Terraform by its own source, where it is not installed. Its parts are modules of their own, which it names by folder: here by version.
-module github.com/meridian-sfu/meridian/terraform/tools/terraform
+module github.com/meridian-sfu/meridian/scripts/tools/terraform
 
 go 1.23.3
 
@@ -15,3 +15,5 @@ require (
 	github.com/hashicorp/terraform/internal/backend/remote-state/s3 v0.0.0-20250409131005-35645b8fca68
 	github.com/hashicorp/terraform/internal/legacy v0.0.0-20250409131005-35645b8fca68
 )
+
+tool github.com/hashicorp/terraform
