@@ -26,6 +26,9 @@ linters:
       forbid:
         - pattern: ^(assert|require)\.Neverf?$
           msg: it can return while its condition still runs, into the test's cleanup; sleep in virtual time, then assert
+    lll: # scripts/lint enables it for new lines
+      line-length: 120
+      tab-width: 1
     nolintlint:
       require-explanation: true
       require-specific: true
