@@ -355,7 +355,7 @@ paths:
           description: The WebSocket is open.
           content:
             application/json:
-              schema: { oneOf: [{ $ref: '#/components/schemas/InboxMessage' }, { $ref: '#/components/schemas/DeviceMessage' }] }
+              schema: { anyOf: [{ $ref: '#/components/schemas/InboxMessage' }, { $ref: '#/components/schemas/DeviceMessage' }] }
         4XX: { $ref: '#/components/responses/Refusal' }
   /v1/devices/{id}:
     parameters:
