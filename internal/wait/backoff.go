@@ -9,7 +9,7 @@ import (
 
 // Backoff spaces retries with pauses that double from Min up to Max. It is not safe for concurrent use.
 type Backoff struct {
-	Min, Max time.Duration
+	Min, Max time.Duration // both above 0
 	// Jitter shortens each pause by up to half, so that nodes do not retry in step.
 	Jitter bool
 
@@ -31,4 +31,4 @@ func (b *Backoff) Next() time.Duration {
 func (b *Backoff) Wait(ctx context.Context) bool { return For(ctx, b.Next()) }
 
 // Reset starts again at Min.
-func (b *Backoff) Reset() { b.state.Reset() }
+func (b *Backoff) Reset() { b.state = backoff.ExponentialBackOff{} }
