@@ -22,7 +22,6 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/message"
 	"github.com/bluenviron/gortmplib/pkg/rawmessage"
 	srt "github.com/datarhei/gosrt"
-	"github.com/datarhei/gosrt/packet"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/services/ingress/internal/frame"
@@ -139,11 +138,12 @@ func TestSRTCallerLearnsWhyItIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	defer stranger.Close()
 	stranger.Write(slices.Concat([]byte{0x80}, make([]byte, 15+7), []byte{1}, make([]byte, 12), []byte("\xff\xff\xff\xff"), make([]byte, 25)))
-	for id, code := range map[string]packet.HandshakeType{"key": 1401, "twice": 1409, "broken": 1500, "0123456789": 1010} {
+	// On the wire a reason is libsrt's number plus 1000 (URQFailure in its handshake.h).
+	for id, code := range map[string]string{"key": "2401", "twice": "2409", "broken": "2500", "0123456789": "1010"} {
 		config := srt.DefaultConfig()
 		config.StreamId, config.Passphrase, config.ConnectionTimeout = id, "another passphrase", time.Minute
 		_, err := srt.Dial("srt", address, config)
-		require.ErrorContains(t, err, code.String())
+		require.ErrorContains(t, err, "("+code+")")
 	}
 	require.ErrorContains(t, await(t, causes), "passphrase")
 }

@@ -111,8 +111,10 @@ func serveSRT(ctx context.Context, request srt.ConnRequest, e *Encoder, handle H
 	}
 	err := e.serve(ctx, handle)
 	var reason srt.RejectionReason
-	// The library's REJX_CONFLICT is 1407, where SRT's access control has 1409.
-	for refusal, code := range map[error]srt.RejectionReason{ErrKey: 1401, ErrOverload: 1402, ErrForbidden: 1403, ErrConflict: 1409} {
+	for refusal, code := range map[error]srt.RejectionReason{
+		ErrKey: srt.REJX_UNAUTHORIZED, ErrOverload: srt.REJX_OVERLOAD,
+		ErrForbidden: srt.REJX_FORBIDDEN, ErrConflict: srt.REJX_CONFLICT,
+	} {
 		if errors.Is(err, refusal) {
 			reason = code
 		}
