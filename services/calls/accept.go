@@ -10,27 +10,28 @@ import (
 )
 
 // decideFor is decide for the command of a user. A user who accepts leaves the calls that they were in, unless keep is set.
-func (dc *decider) decideFor(ctx context.Context, c command, keep bool) (*call.Record, error) {
+func (s *Service) decideFor(ctx context.Context, c command, keep bool) (*call.Record, error) {
 	if c.Verb != Accept {
-		return dc.decide(ctx, c)
+		return s.decider.decide(ctx, c)
 	}
-	own := dc.resolver.lookUpOne(ctx, c.User, query{Live: true, urgent: true})
-	if !dc.replicas.find(ctx, c.Call, true) { // The copy may have moved during the lookup.
+	own := s.resolver.lookUpOne(ctx, c.User, query{Live: true, urgent: true})
+	if !s.replicas.find(ctx, c.Call, true) { // The copy may have moved during the lookup.
 		return nil, errUndecided
 	}
-	if dc.ringIsBlocked(c.Call, own) {
+	if s.ringIsBlocked(c.Call, own) {
 		return nil, refusalOf(call.ErrNotRinging)
 	}
 	before, others := callsWith(own, c.Call)
-	record, err := dc.decide(ctx, c)
+	record, err := s.decider.decide(ctx, c)
 	if err != nil || keep || !others {
 		return record, err
 	}
-	// Of two calls that a user accepts at the same moment, at two nodes, the user's home tells at least one request of both. The later call stays.
-	dc.mu.Lock()
-	accepted := dc.replicas.records.Get(c.Call)
-	dc.mu.Unlock()
-	in, _ := callsWith(dc.resolver.lookUpOne(ctx, c.User, query{Live: true, After: accepted, fresh: true}), c.Call)
+	// Of two calls that a user accepts at the same moment, at two nodes, the user's primary tells at least one request of
+	// both. The later call stays.
+	s.mu.Lock()
+	accepted := s.replicas.records.Get(c.Call)
+	s.mu.Unlock()
+	in, _ := callsWith(s.resolver.lookUpOne(ctx, c.User, query{Live: true, After: accepted, fresh: true}), c.Call)
 	has := func(list []*version, id string) bool {
 		return slices.ContainsFunc(list, func(v *version) bool { return v.ID == id })
 	}
@@ -40,10 +41,10 @@ func (dc *decider) decideFor(ctx context.Context, c command, keep bool) (*call.R
 		switch {
 		case other.ID == c.Call:
 		case order < 0 || !repeated && has(before, other.ID): // the clocks of two nodes may differ
-			dc.replicas.follow(c.User, other)
-			_, err = dc.decide(ctx, command{Call: other.ID, Verb: Leave, User: c.User})
+			s.replicas.follow(c.User, other)
+			_, err = s.decider.decide(ctx, command{Call: other.ID, Verb: Leave, User: c.User})
 		case !repeated:
-			return dc.decide(ctx, command{Call: c.Call, Verb: Leave, User: c.User})
+			return s.decider.decide(ctx, command{Call: c.Call, Verb: Leave, User: c.User})
 		}
 		if err != nil {
 			return nil, err
@@ -53,15 +54,15 @@ func (dc *decider) decideFor(ctx context.Context, c command, keep bool) (*call.R
 }
 
 // ringIsBlocked reports whether a call rings for a user although a block has come between. The call's node may not know of it yet.
-func (dc *decider) ringIsBlocked(id string, own *userState) bool {
-	dc.mu.Lock()
-	defer dc.mu.Unlock()
-	e := dc.board.calls[id]
+func (s *Service) ringIsBlocked(id string, own *userState) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.board.calls[id]
 	if e == nil {
 		return false
 	}
 	i := e.record.Of(own.ID)
-	return dc.policy.blockedLocked(e, i) || i != nil && i.State == call.Ringing && own.User != nil && own.User.Blocks(i.By)
+	return s.users.blockedLocked(e, i) || i != nil && i.State == call.Ringing && own.User != nil && own.User.Blocks(i.By)
 }
 
 // callsWith returns the calls that a user is in. others is true if the user is in a call besides the given one, or is rung by one.

@@ -70,16 +70,16 @@ func (s *Service) Allows(ctx context.Context, c *token.Claims, identity mesh.Ide
 	// A guest's token may be for a room of the application. A token that is not a ring's proves that its user took part.
 	needsCall := b.User != "" && (b.Waiting || use != token.Review && use != token.Discard)
 	var err error
-	sure := s.replicas.catchUp(ctx, id, needsCall, func() bool {
-		err = s.policy.judge(id, b, use)
+	sure := s.decider.catchUp(ctx, id, needsCall, func() bool {
+		err = s.judge(id, b, use)
 		return err == nil || errors.Is(err, call.ErrEnded)
 	})
 	switch {
 	case !errors.Is(err, errForgotten):
 		return err
 	case !needsCall && b.User != "":
-		return s.policy.keepsRecordings(ctx, id, b.User)
-	case !needsCall && sure: // The call of a home that does not answer may keep a guest out.
+		return s.keepsRecordings(ctx, id, b.User)
+	case !needsCall && sure: // The call of a shard node that does not answer may keep a guest out.
 		return nil
 	case sure && s.cluster.Quorum():
 		return call.ErrEnded
@@ -89,11 +89,11 @@ func (s *Service) Allows(ctx context.Context, c *token.Claims, identity mesh.Ide
 
 // keepsRecordings returns why somebody who took part in a call that nodes have forgotten may not use its recordings. Only the database still knows
 // whom a host has removed.
-func (po *policy) keepsRecordings(ctx context.Context, id, user string) error {
+func (s *Service) keepsRecordings(ctx context.Context, id, user string) error {
 	if call.IsGuest(user) {
 		return call.ErrGuestRecordings
 	}
-	found, err := po.db.try(ctx, &store.Request{Calls: &store.Query{ID: id}})
+	found, err := s.db.try(ctx, &store.Request{Calls: &store.Query{ID: id}})
 	if err != nil {
 		return ErrUnknown
 	}
@@ -117,8 +117,8 @@ func (s *Service) Expels(c *token.Claims, identity mesh.Identity) (out, ended bo
 	}
 	b := bearerOf(c, identity)
 	b.Newcomer = false
-	err := s.policy.judge(id, b, token.Join)
-	if errors.Is(err, errForgotten) { // This node had the call as a home that it no longer is, or was cut off.
+	err := s.judge(id, b, token.Join)
+	if errors.Is(err, errForgotten) { // This node had the call as a shard node that it no longer is, or was cut off.
 		s.mu.Lock()
 		s.checkLocked(id, func(ctx context.Context) {
 			if s.replicas.find(ctx, id, false); !s.replicas.knows(id) {
@@ -147,25 +147,25 @@ func (s *Service) Moved(c *token.Claims, identity mesh.Identity) bool {
 }
 
 // judge decides by what this node knows now.
-func (po *policy) judge(id string, b call.Bearer, use token.Use) error {
-	po.mu.Lock()
-	defer po.mu.Unlock()
-	e := po.board.calls[id]
+func (s *Service) judge(id string, b call.Bearer, use token.Use) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.board.calls[id]
 	if e == nil {
 		return errForgotten
 	}
 	err := e.record.Allows(b, use)
-	if err == nil && po.blockedLocked(e, e.record.Of(b.User)) {
+	if err == nil && s.users.blockedLocked(e, e.record.Of(b.User)) {
 		return errBlocked
 	}
 	return err
 }
 
 // blockedLocked reports whether an invitation rings although one of its two users has blocked the other since. i may be nil.
-func (po *policy) blockedLocked(e *entry, i *call.Invitation) bool {
+func (ut *userTable) blockedLocked(e *entry, i *call.Invitation) bool {
 	blocks := func(who, whom string) bool {
-		if p := po.users.people[who]; p != nil && p.needed() {
-			return po.blocks(who, p.user, whom) == denylist.Denied
+		if p := ut.people[who]; p != nil && p.needed() {
+			return ut.policy.blocks(who, p.user, whom) == denylist.Denied
 		}
 		return false
 	}
@@ -180,7 +180,7 @@ func (s *Service) Remove(ctx context.Context, room string, identity mesh.Identit
 		return nil, nil
 	}
 	var i *call.Invitation
-	sure := s.replicas.catchUp(ctx, id, false, func() bool {
+	sure := s.decider.catchUp(ctx, id, false, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if e := s.board.calls[id]; e != nil {

@@ -39,7 +39,10 @@ func (s *Service) Accounts(ctx context.Context, p mesh.Project, r *account.Reque
 
 // Realm returns the accounts of the project's users. To invite or to sign in, the caller adds the site and the keys.
 func (s *Service) Realm() *account.Realm {
-	return &account.Realm{Project: s.project, People: account.Users, Store: s, Revocations: s.revocations, Prepare: s.prepareAccount, Rename: s.renameAccounts}
+	return &account.Realm{
+		Project: s.project, People: account.Users, Store: s, Revocations: s.projects.deps.Revocations,
+		Prepare: s.prepareAccount, Rename: s.renameAccounts,
+	}
 }
 
 // renameAccounts gives accounts the names of their users' profiles. If those cannot be read, they keep the names of their invitations.
@@ -95,7 +98,7 @@ func (s *Service) prepareAccount(ctx context.Context, c *account.Change) error {
 
 // hangUpOn takes a device out of its calls, so that the others change the key at once. If that fails, they do when the call misses it in its room.
 func (s *Service) hangUpOn(ctx context.Context, id, device string) {
-	for _, callID := range s.eraser.gatherLiveCalls(ctx, id) {
+	for _, callID := range s.gatherLiveCalls(ctx, id) {
 		r, err := s.decider.decide(ctx, command{Call: callID, Verb: read})
 		if err != nil || r.State == call.Ended {
 			continue
@@ -107,22 +110,22 @@ func (s *Service) hangUpOn(ctx context.Context, id, device string) {
 }
 
 // RevocationsChanged makes the service close the inboxes of the sign-ins that are revoked, in all projects and within a tick. It does not block.
-func (s *Service) RevocationsChanged() { s.revoked.Add(1) }
+func (s *Service) RevocationsChanged() { s.projects.revoked.Add(1) }
 
 // closeRevokedLocked closes the inboxes of revoked sign-ins, if there may be new ones.
 func (dv *delivery) closeRevokedLocked() {
 	if n := dv.revoked.Load(); n != dv.reviewed {
 		dv.reviewed = n
-		for in := range dv.signedIn {
+		for in := range dv.users.signedIn {
 			if dv.isRevoked(in.who) {
-				in.closeLocked(ErrSignedOut)
+				dv.users.closeInboxLocked(in, ErrSignedOut)
 			}
 		}
 	}
 }
 
-func (t *tenant) isRevoked(who Who) bool {
-	return who.SignIn != "" && t.revocations.Revoked(t.project, who.SignIn)
+func (dv *delivery) isRevoked(who Who) bool {
+	return who.SignIn != "" && dv.revocations.Revoked(dv.project, who.SignIn)
 }
 
 // Members returns a page of the members who have not opted out.

@@ -32,7 +32,7 @@ func (dc *decider) awaitCopy(ctx context.Context, id string) bool {
 func (dc *decider) awaitDisk(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	_ = dc.pending.Flush(ctx) // writePending logs the error.
+	_ = dc.wal.Flush(ctx) // writeWAL logs the error.
 }
 
 // mayAcknowledge returns the refusal for a change that is known in advance not to last.
@@ -40,7 +40,7 @@ func (dc *decider) mayAcknowledge() error {
 	switch {
 	case dc.isolated():
 		return errIsolated
-	case dc.pending.Err() != nil && len(dc.cluster.Live()) == 1:
+	case dc.wal.Err() != nil && len(dc.cluster.Live()) == 1:
 		return errUnlogged
 	}
 	return nil
@@ -48,7 +48,7 @@ func (dc *decider) mayAcknowledge() error {
 
 // acknowledge returns the refusal for a change that has acted, but may not last. It is called after awaitDisk.
 func (dc *decider) acknowledge(ctx context.Context, r *call.Record) error {
-	if err := dc.mayAcknowledge(); err != nil || dc.pending.Err() == nil {
+	if err := dc.mayAcknowledge(); err != nil || dc.wal.Err() == nil {
 		return err
 	}
 	dc.replicas.awaitHolders(ctx, r.ID)
@@ -63,7 +63,7 @@ func (dc *decider) acknowledge(ctx context.Context, r *call.Record) error {
 	var asking []func()
 	for _, node := range slices.Compact(nodes) {
 		asking = append(asking, func() {
-			if a, err := dc.peers.ask(ctx, node, &request{Logged: &logQuery{r.ID, r.Version}}); err == nil && !a.Unlogged {
+			if a, err := dc.messenger.ask(ctx, node, &request{Logged: &logQuery{r.ID, r.Version}}); err == nil && !a.Unlogged {
 				logged.Store(true)
 				cancel()
 			}
@@ -89,5 +89,5 @@ func (dc *decider) hasLogged(ctx context.Context, q *logQuery) bool {
 	e := dc.board.calls[q.Call]
 	has := e != nil && e.version != nil && e.version.Version >= q.Version
 	dc.mu.Unlock()
-	return has && dc.pending.Flush(ctx) == nil
+	return has && dc.wal.Flush(ctx) == nil
 }

@@ -48,7 +48,7 @@ type entry struct {
 	measured map[string]*meter   // on the call's node and its successor, and on a user's node for that user
 }
 
-// invitee is what the node of a call knows of one of its users. The user's home reports changes.
+// invitee is what the node of a call knows of one of its users. The user's primary reports changes.
 type invitee struct {
 	user     *user.User // may be nil
 	sessions []session
@@ -91,8 +91,8 @@ func (x index[T]) remove(user string, v T) {
 	}
 }
 
-func newBoard() board {
-	return board{
+func newBoard() *board {
+	return &board{
 		calls: map[string]*entry{}, live: map[string]*entry{}, unstored: map[string]*entry{}, unsure: map[string]*entry{},
 		unrated: map[*entry]struct{}{}, liveOf: index[*entry]{}, endedOf: index[*entry]{},
 	}

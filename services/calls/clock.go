@@ -21,7 +21,8 @@ const maxDraws = 32
 // newIDLocked returns the ID of a call that starts now: a UUID of version 7, by whose time history is sorted. The 12 bits after the version count
 // the calls of one millisecond (RFC 9562 §5.7, §6.2).
 //
-// The home of the ID keeps a copy. It prefers an ID whose home is among some nodes that get the call anyway, which saves one recipient.
+// The primary of the ID keeps a copy. It prefers an ID whose primary is among some nodes that get the call anyway,
+// which saves one recipient.
 func (dl *dialer) newIDLocked(readers []mesh.NodeID) string {
 	stamp := uint64(dl.clock.Now().UnixMilli()) << 12 // #nosec G115 -- after 1970
 	if stamp>>12 == dl.lastStamp>>12 {

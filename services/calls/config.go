@@ -96,8 +96,9 @@ type Deps struct {
 
 	// Projects has the projects of the mesh. Nil: only the default one.
 	Projects *project.Table
-	// Of returns the dependencies of another project's service, whose rooms, webhooks and erasures are that project's. The service shares the cluster,
-	// the database and the clock, whatever the result says. Nil: only the default project has calls.
+	// Of returns the dependencies of another project's service, whose rooms, webhooks and erasures are that project's. All
+	// services share the cluster, the region, the database and the clock, whatever the result says. Nil: only the default
+	// project has calls.
 	Of func(mesh.Project) Deps
 	// Pushed counts a push that a push service has accepted. It may be nil.
 	Pushed func(mesh.Project)

@@ -8,8 +8,9 @@ import (
 	"github.com/meridian-sfu/meridian/services/calls/call"
 )
 
-// This file joins the calls that two users start to each other at once. The call that reaches the home of the user with the lesser ID first stays.
-// A node that gets the other one replies with the first, so only a node that knows of a crossing has to ask that home.
+// This file joins the calls that two users start to each other at once. The call that reaches the primary of the user
+// with the lesser ID first stays. A node that gets the other one replies with the first, so only a node that knows of a
+// crossing has to ask that primary.
 
 // crossing asks whether the only callee of a new call has started one to its caller before.
 type crossing struct {
@@ -18,8 +19,8 @@ type crossing struct {
 	To   string `json:"to"`
 }
 
-// confirmStart waits until a new call outlives this node, and the homes of its users have it. It returns the call that stays: that one, or the one
-// that its callee has started at the same moment.
+// confirmStart waits until a new call outlives this node, and the shard nodes of its users have it. It returns the call
+// that stays: that one, or the one that its callee has started at the same moment.
 func (dl *dialer) confirmStart(ctx context.Context, own *call.Record) (*call.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
@@ -56,7 +57,8 @@ func (dl *dialer) uncross(ctx context.Context, own *call.Record) *call.Record {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	callee, _ := own.Callee()
-	a, err := dl.peers.ask(ctx, dl.home(min(callee, own.From)), &request{Crossing: &crossing{own.ID, own.From, callee}})
+	arbiter := dl.primaryOf(min(callee, own.From))
+	a, err := dl.messenger.ask(ctx, arbiter, &request{Crossing: &crossing{own.ID, own.From, callee}})
 	if err != nil {
 		return dl.yield(own, "")
 	}

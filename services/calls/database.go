@@ -40,9 +40,10 @@ type database struct {
 	notedAt           time.Time // guarded by mu; of the latest outcome
 }
 
-func newDatabase(meshDB *db.DB, root *tenant) *database {
-	d := &database{DB: meshDB, cluster: root.cluster, clock: root.clock, log: root.log, failures: root.metrics.databaseErrors}
-	d.deny = newDenyList(d)
+func newDatabase(sh *shared, meshDB *db.DB, deny *denyList, log *slog.Logger) *database {
+	d := &database{
+		DB: meshDB, deny: deny, cluster: sh.cluster, clock: sh.clock, log: log, failures: sh.metrics.databaseErrors,
+	}
 	d.router = db.NewRouter(meshDB, "calls.database", d.serve)
 	return d
 }

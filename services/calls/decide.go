@@ -8,6 +8,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/services/calls/call"
+	"github.com/meridian-sfu/meridian/services/calls/internal/wal"
 	"github.com/meridian-sfu/meridian/services/calls/store"
 )
 
@@ -17,16 +18,28 @@ const (
 	copyTimeout   = time.Second // for another node to confirm a record
 )
 
-// decider executes commands on the node of their call, and acknowledges them once they are durable.
+// decider changes calls on their nodes, carries each change into the room, and acknowledges it once it is durable.
 type decider struct {
-	*tenant
-	board    *board
-	meetings *lobby
-	peers    *messenger
-	policy   *policy
-	replicas *replicator
-	resolver *resolver
-	rooms    *roomReconciler
+	*scope
+	deciderDeps
+}
+
+type deciderDeps struct {
+	db        projectDatabase
+	wal       *wal.Log[version]
+	board     *board
+	limits    *rateLimits
+	messenger *messenger
+	replicas  *replicator
+	webhooks  *webhookOutbox
+
+	sfu        Rooms
+	roomKnown  func(room string) bool                                            // Deps.RoomKnown
+	muteInRoom func(ctx context.Context, room string, identities []string) error // Deps.Mute
+}
+
+func newDecider(sc *scope, deps deciderDeps) *decider {
+	return &decider{scope: sc, deciderDeps: deps}
 }
 
 // Verb is what a user does to a call.
@@ -87,14 +100,15 @@ func (dc *decider) decide(ctx context.Context, c command) (*call.Record, error) 
 	for {
 		d, node := dc.execute(c)
 		switch {
-		case d == decision{Refusal: errNoCall}: // A former home drops its copy at any moment.
+		case d == decision{Refusal: errNoCall}: // A former shard node drops its copy at any moment.
 			if !dc.replicas.find(ctx, c.Call, true) {
 				return nil, errUndecided
 			} else if dc.replicas.knows(c.Call) {
 				continue
 			}
 		case d.Record == nil && d.Refusal == nil:
-			if a, err := dc.peers.ask(ctx, node, &request{Command: &c}); err == nil && a.Decision.Record.valid() && a.Decision.Record.ID == c.Call {
+			a, err := dc.messenger.ask(ctx, node, &request{Command: &c})
+			if err == nil && a.Decision.Record.valid() && a.Decision.Record.ID == c.Call {
 				dc.mu.Lock()
 				dc.replicas.takeLocked(node, a.Decision.Record)
 				dc.mu.Unlock()
@@ -137,7 +151,7 @@ func (dc *decider) execute(c command) (d decision, node mesh.NodeID) {
 	if c.Verb == Accept && slices.Contains(e.version.Blocked, c.User) {
 		return decision{Record: e.version, Refusal: refusalOf(call.ErrNotRinging)}, node
 	}
-	if refusal := dc.meetings.refuseFloodLocked(e, &c); refusal != nil {
+	if refusal := dc.refuseFloodLocked(e, &c); refusal != nil {
 		return decision{Record: e.version, Refusal: refusal}, node
 	}
 	dc.changeLocked(e, func(next *changing) {
@@ -200,14 +214,25 @@ func (dc *decider) changeLocked(e *entry, change func(*changing)) {
 		return
 	}
 	if next.State == call.Ended && old.State != call.Ended {
-		next.Fail(dc.rooms.failureLocked(e, next.EndedAt))
+		next.Fail(dc.failureLocked(e, next.EndedAt))
 	}
 	r := &call.Record{Call: next.Call, Node: string(dc.self), Epoch: old.Epoch}
 	if takesOver {
 		r.Epoch++
 		dc.metrics.takeovers.Inc()
 	}
-	dc.replicas.publishLocked(e, r)
+	dc.publishLocked(e, r)
+}
+
+// publishLocked announces a record that this node has decided.
+func (dc *decider) publishLocked(e *entry, r *call.Record) {
+	old := e.record
+	dc.replicas.records.Put(&version{*r, e.notesFor(r)})
+	dc.metrics.count(r, old)
+	dc.webhooks.queueMilestonesLocked(e)
+	if old != nil && old.State != call.Ended {
+		dc.arrangeRoomLocked(e, old)
+	}
 }
 
 // actOnStored answers a command for a call that has ended some time ago, or that the user has no part in. sure is false if it may go on at other nodes.

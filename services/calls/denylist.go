@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/logonce"
@@ -33,7 +35,11 @@ func shardKey(n int) string { return "deny/" + strconv.Itoa(n) }
 
 // denyList is this node's access to the list of all projects.
 type denyList struct {
-	db      *database
+	db      *db.DB
+	cluster *cluster.Cluster
+	clock   *cluster.Clock
+	log     *slog.Logger
+
 	latest  atomic.Pointer[denyView]
 	writing [denylist.Shards]wait.Mutex
 }
@@ -44,8 +50,8 @@ type denyView struct {
 	shards [denylist.Shards]*denylist.Shard
 }
 
-func newDenyList(d *database) *denyList {
-	l := &denyList{db: d}
+func newDenyList(sh *shared, meshDB *db.DB, log *slog.Logger) *denyList {
+	l := &denyList{db: meshDB, cluster: sh.cluster, clock: sh.clock, log: log}
 	for n := range l.writing {
 		l.writing[n] = wait.NewMutex()
 	}
@@ -101,7 +107,7 @@ func (l *denyList) change(ctx context.Context, shard int, origin int64, f func(*
 			}
 			s := denylist.Decode(data)
 			f(s)
-			s.Trim(l.db.clock.Now())
+			s.Trim(l.clock.Now())
 			return s.Encode(), nil
 		})
 	})
@@ -117,7 +123,7 @@ func (l *denyList) maintain(ctx context.Context) {
 		built := l.view().builtFrom(origin)
 		var err error
 		switch {
-		case !d.cluster.Quorum() || !l.view().raft.CaughtUp:
+		case !l.cluster.Quorum() || !l.view().raft.CaughtUp:
 		case st == nil || st == scanned && built && time.Now().Before(due):
 		case !d.Maintains():
 			scanned, due = st, time.Now().Add(rebuildInterval)
@@ -130,7 +136,7 @@ func (l *denyList) maintain(ctx context.Context) {
 			}
 		}
 		if ctx.Err() == nil && logged.IsNew(err) {
-			d.log.Warn("deny list not rebuilt from the calls database", "err", err)
+			l.log.Warn("deny list not rebuilt from the calls database", "err", err)
 		}
 	}
 }

@@ -2,31 +2,15 @@ package calls
 
 import (
 	"context"
-	"time"
 
-	"github.com/meridian-sfu/meridian/cluster"
-	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// join adds the service of calls to the cluster.
-func (s *Service) join() {
-	s.peers.service = s.cluster.Service("calls", limits)
-	s.addMethods()
-	s.cluster.Subscribe(s.projects.noteChange)
-}
+// This file passes the messages of other nodes to the parts.
 
-// addMethods adds what each project has of its own.
-func (s *Service) addMethods() {
-	s.replicas.records = cluster.NewRecords(s.peers.service, "calls", s.replicas.recordsConfig())
-	s.peers.notices = cluster.NewFeed(s.peers.service, "notices", cluster.FeedConfig[notice]{
-		Messages: maxPeoplePerNode, Bytes: 512 << 20, Gather: 10 * time.Millisecond, Resync: s.follower.resync, Lost: s.follower.lost,
-		Receive: func(_ context.Context, peer mesh.NodeID, n *notice) { s.takeNotice(peer, n) },
-	})
-	s.peers.asking = cluster.NewMethod(s.peers.service, "ask", 2*db.OpenTimeout, s.answer)
-}
+var _ receiver = (*Service)(nil)
 
-func (s *Service) takeNotice(peer mesh.NodeID, n *notice) {
+func (s *Service) takeNotice(from mesh.NodeID, n *notice) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range n.Receipts {
@@ -42,23 +26,25 @@ func (s *Service) takeNotice(peer mesh.NodeID, n *notice) {
 		s.recovery.adoptLeftoverLocked(n.Leftover)
 	}
 	if n.Interest != nil {
-		s.users.takeInterestLocked(peer, n.Interest)
+		s.users.takeInterestLocked(from, n.Interest)
 	}
 	for _, u := range n.Users {
-		s.users.takeUserLocked(peer, u)
+		s.users.takeUserLocked(from, u)
 	}
-	if n.Moved != nil && s.users.admitLocked(peer, n.Moved.ID) != nil { // This node may not know yet that it is a home.
-		s.users.takeUserLocked(peer, n.Moved)
+	// This node may not know yet that it is a shard node.
+	if n.Moved != nil && s.users.admitLocked(from, n.Moved.ID) != nil {
+		s.users.takeUserLocked(from, n.Moved)
 	}
 	if n.State != nil {
-		s.follower.takeStateLocked(peer, n.State)
+		s.users.takeStateLocked(from, n.State)
 	}
 	if n.Room != nil {
 		s.rooms.passRoomNewsLocked(n.Room)
 	}
 }
 
-func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*answer, error) {
+func (s *Service) answer(ctx context.Context, from mesh.NodeID, r *request) (*answer, error) {
+	<-s.built
 	a := new(answer)
 	var err error
 	switch {
@@ -67,7 +53,7 @@ func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*an
 			s.replicas.awaitHolders(ctx, r.Command.Call)
 		}
 	case r.Erase != "":
-		*a, err = s.eraser.forget(ctx, r.Erase)
+		*a, err = s.forget(ctx, r.Erase)
 	case r.Logged != nil:
 		a.Unlogged = !s.decider.hasLogged(ctx, r.Logged)
 	case r.Refusal != nil:
@@ -75,11 +61,11 @@ func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*an
 		s.rooms.passRoomNewsLocked(r.Refusal)
 		s.mu.Unlock()
 	case r.Query != nil:
-		a.States = s.users.answerQuery(peer, r.Query)
+		a.States = s.users.answerQuery(from, r.Query)
 	case r.Changed != nil:
-		s.users.passChange(ctx, peer, r.Changed)
+		s.users.passChange(ctx, from, r.Changed)
 	case r.Repeat != nil:
-		a.Decision, a.Taken = s.repeats.answerRepeat(peer, r.Repeat)
+		a.Decision, a.Taken = s.repeats.answerRepeat(from, r.Repeat)
 	case r.Crossing != nil:
 		a.Crossed = s.dialer.answerCrossing(r.Crossing)
 	}
@@ -87,4 +73,16 @@ func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*an
 		a.Problem = err.Error()
 	}
 	return a, nil
+}
+
+func (s *Service) resync(node mesh.NodeID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.users.resyncLocked(node)
+}
+
+func (s *Service) lost(node mesh.NodeID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.users.lostLocked(node)
 }

@@ -18,8 +18,9 @@ const (
 
 // find makes this node follow a call, if it exists. It reports false if it has found none and cannot rule out that there is one.
 //
-// The home of the ID may lack a call while calls move to their new homes, and is then asked again. If patient is set, that also holds for a call
-// that may have just started, and on a node that has not joined its mesh yet; and the next home is asked too.
+// The primary of the ID may lack a call while calls move to their new shard nodes, and is then asked again. If patient
+// is set, that also holds for a call that may have just started, and on a node that has not joined its mesh yet; and
+// the next shard node is asked too.
 func (rp *replicator) find(ctx context.Context, id string, patient bool) (sure bool) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
@@ -27,7 +28,7 @@ func (rp *replicator) find(ctx context.Context, id string, patient bool) (sure b
 		settled := rp.isSettled(id, patient)
 		found, err := rp.records.Find(ctx, id)
 		if patient && err == nil && len(found) == 0 {
-			found, _ = rp.records.Search(ctx, id) // The home has answered, and no other node has to.
+			found, _ = rp.records.Search(ctx, id) // The shard node has answered, and no other node has to.
 		}
 		rp.mu.Lock()
 		for _, v := range found {
@@ -50,14 +51,14 @@ func (rp *replicator) knows(id string) bool {
 	return rp.board.calls[id] != nil
 }
 
-// isSettled reports whether the home of an ID has had the time to get its call.
+// isSettled reports whether the primary of an ID has had the time to get its call.
 func (rp *replicator) isSettled(id string, patient bool) bool {
-	if patient && (rp.isYoung(id) || !rp.deps.Joined()) {
+	if patient && (rp.isYoung(id) || !rp.joined()) {
 		return false
 	}
 	rp.mu.Lock()
 	defer rp.mu.Unlock()
-	return !rp.follower.movesLocked(id)
+	return !rp.messenger.movesLocked(id)
 }
 
 // isYoung reports whether an ID was made so recently that the first version of its call may still be on its way.
@@ -70,25 +71,25 @@ func (rp *replicator) startedWithin(id string, d time.Duration) bool {
 
 // catchUp makes sure that this node has the latest version of a call, unless done returns true for an earlier one. A token or a push can be faster
 // than the version that it follows from. It calls done last with what this node knows in the end, and reports false if that may be outdated.
-func (rp *replicator) catchUp(ctx context.Context, id string, patient bool, done func() bool) (sure bool) {
+func (dc *decider) catchUp(ctx context.Context, id string, patient bool, done func() bool) (sure bool) {
 	if done() {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	if sure = rp.find(ctx, id, patient); done() || !rp.knows(id) {
+	if sure = dc.replicas.find(ctx, id, patient); done() || !dc.replicas.knows(id) {
 		return sure
 	}
-	_, err := rp.decider.decide(ctx, command{Call: id, Verb: read})
+	_, err := dc.decide(ctx, command{Call: id, Verb: read})
 	return done() || err == nil
 }
 
 // awaitInvitation reports whether a call is in the memory of the mesh and has a user. sure is false if other nodes may know better.
-func (rp *replicator) awaitInvitation(ctx context.Context, id, user string) (invited, sure bool) {
-	sure = rp.catchUp(ctx, id, true, func() bool {
-		rp.mu.Lock()
-		defer rp.mu.Unlock()
-		invited = rp.board.calls[id] != nil && rp.board.calls[id].record.Of(user) != nil
+func (dc *decider) awaitInvitation(ctx context.Context, id, user string) (invited, sure bool) {
+	sure = dc.catchUp(ctx, id, true, func() bool {
+		dc.mu.Lock()
+		defer dc.mu.Unlock()
+		invited = dc.board.calls[id] != nil && dc.board.calls[id].record.Of(user) != nil
 		return invited
 	})
 	return invited, sure

@@ -63,7 +63,7 @@ func (s *Service) History(ctx context.Context, user, before string, limit int) (
 	return list, err
 }
 
-// page merges the calls in the database with those at the user's home, which may be newer.
+// page merges the calls in the database with those at the user's primary, which may be newer.
 func (s *Service) page(ctx context.Context, q store.Query) ([]*call.Call, []call.Quality, error) {
 	var found *store.Response
 	var err error
@@ -102,7 +102,8 @@ func (s *Service) page(ctx context.Context, q store.Query) ([]*call.Call, []call
 	return list[:min(len(list), q.Limit)], found.Qualities, nil
 }
 
-// Live returns the calls of a user that have not ended, newest first. It needs no database, but may ask the user's home.
+// Live returns the calls of a user that have not ended, newest first. It needs no database, but may ask the user's
+// primary.
 func (s *Service) Live(user string) []*call.Call {
 	list := []*call.Call{}
 	for _, v := range s.resolver.lookUpOne(s.ctx, user, query{Live: true}).Calls {

@@ -68,7 +68,7 @@ func (s *Service) Moderate(ctx context.Context, who Who, id string, verb Verb, m
 		Call: id, Verb: verb, User: who.User, Users: m.Users, Keep: m.Keep,
 		Request: call.NewRequestID(who.User, m.Key, fmt.Appendf(nil, "%s %s %q %t", verb, id, m.Users, m.Keep)),
 	}
-	if invited, sure := s.replicas.awaitInvitation(ctx, id, who.User); !invited {
+	if invited, sure := s.decider.awaitInvitation(ctx, id, who.User); !invited {
 		return s.decider.actOnStored(ctx, c, sure)
 	}
 	if before, _, err := s.repeats.executed(ctx, repeat{User: who.User, Request: c.Request}); err != nil {
@@ -105,7 +105,8 @@ func (dc *decider) mute(ctx context.Context, c *command) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, roomTimeout)
 	defer cancel()
-	if dc.deps.Mute != nil && dc.deps.Mute(ctx, r.Room, identities) != nil && !c.Keep { // With keep, their own nodes end their sound.
+	// With keep, their own nodes end their audio.
+	if dc.muteInRoom != nil && dc.muteInRoom(ctx, r.Room, identities) != nil && !c.Keep {
 		return errNotMuted
 	}
 	return nil
@@ -168,7 +169,7 @@ func (s *Service) IsHost(ctx context.Context, c *token.Claims) (is bool) {
 	if s = s.Of(c.Project); !ok || s == nil || host == "" {
 		return false
 	}
-	s.replicas.catchUp(ctx, id, true, func() bool {
+	s.decider.catchUp(ctx, id, true, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		is = s.board.calls[id] != nil && s.board.calls[id].record.IsHost(host)

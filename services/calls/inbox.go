@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -12,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/services/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/services/calls/store"
 	"github.com/meridian-sfu/meridian/services/calls/user"
+	"github.com/meridian-sfu/meridian/tenant/account"
 )
 
 const (
@@ -37,21 +39,29 @@ var (
 	errClosed    = errors.New("closed")
 )
 
-// delivery fills the inboxes of devices, and keeps their receipts.
+// delivery opens and fills the inboxes of devices, and keeps their receipts.
 type delivery struct {
-	*tenant
-	board    *board
-	follower *follower
-	journal  *journal
-	peers    *messenger
-	policy   *policy
-	presence *presenceHub
-	replicas *replicator
-	resolver *resolver
-	users    *userTable
+	*scope
+	deliveryDeps
 
-	signedIn map[*Inbox]struct{} // guarded by mu; the inboxes of sign-ins with a passkey
-	reviewed uint64              // guarded by mu; shared.revoked when they were last compared with the revocations
+	reviewed uint64 // guarded by mu; revoked when the inboxes were last compared with the revocations
+}
+
+type deliveryDeps struct {
+	db        projectDatabase
+	board     *board
+	policy    *policy
+	messenger *messenger
+	replicas  *replicator
+	users     *userTable
+	resolver  *resolver
+
+	revocations account.Revocations // may be nil
+	revoked     *atomic.Uint64      // counts their changes
+}
+
+func newDelivery(sc *scope, deps deliveryDeps) *delivery {
+	return &delivery{scope: sc, deliveryDeps: deps}
 }
 
 // Message is an event of a call, a presence, or the settings of the device's own user.
@@ -62,25 +72,10 @@ type Message struct {
 	Settings *user.User
 }
 
-// Inbox has the messages for one connection of a device. All its fields but the first four are guarded by tenant.mu.
+// Inbox has the messages for one connection of a device.
 type Inbox struct {
-	dv     *delivery
-	who    Who
-	device string
-	wake   chan struct{}
-
-	person    *person
-	notify    func() // may be nil
-	queue     []Message
-	unacked   map[string]time.Time // time of each event, by its ID
-	forgotten time.Time            // of the oldest event that did not fit into unacked; zero if none
-	caughtUp  bool                 // the events from the database are queued
-	version   int64                // of the user when the inbox was opened, or as last queued; 0 if unknown
-	away      bool
-	openedAt  time.Time
-	heardAt   time.Time
-	visitAt   time.Time // when the database is told of the device next
-	err       error     // why it is closed
+	dv *delivery
+	inboxState
 }
 
 // Connect opens an inbox. It begins with the events that the device has not acknowledged. The error may be ErrSignedOut.
@@ -89,7 +84,7 @@ func (s *Service) Connect(ctx context.Context, who Who, device string) (*Inbox, 
 	if err == nil && s.db.status().Problem != "" { // Only its session then shows that the user can be rung.
 		ctx, cancel := context.WithTimeout(ctx, urgentTimeout)
 		defer cancel()
-		s.peers.notices.Sync(ctx, []mesh.NodeID{s.home(who.User)}, 1)
+		s.messenger.notices.Sync(ctx, []mesh.NodeID{s.primaryOf(who.User)}, 1)
 	}
 	return in, err
 }
@@ -120,7 +115,7 @@ func (dv *delivery) connect(ctx context.Context, who Who, device string) (*Inbox
 		dv.users.takeUserLocked(dv.self, &found.Users[0])
 	}
 	for _, v := range own.Calls {
-		dv.replicas.takeLocked(dv.home(p.id), v)
+		dv.replicas.takeLocked(dv.primaryOf(p.id), v)
 	}
 	for _, r := range own.Receipts {
 		dv.takeReceiptLocked(r)
@@ -135,14 +130,12 @@ func (dv *delivery) connect(ctx context.Context, who Who, device string) (*Inbox
 	case len(p.inboxes) >= maxInboxes:
 		return nil, errManyInboxes
 	}
-	in := &Inbox{dv: dv, who: who, device: device, wake: make(chan struct{}, 1), person: p, openedAt: dv.clock.Now(), heardAt: dv.clock.Now(), visitAt: dv.clock.Now().Add(visitInterval)}
-	if p.inboxes = append(p.inboxes, in); p.user != nil {
-		in.version = p.user.Version
-	}
-	if who.SignIn != "" {
-		dv.signedIn[in] = struct{}{}
-	}
-	dv.metrics.inboxes.Inc()
+	now := dv.clock.Now()
+	in := &Inbox{dv, inboxState{
+		who: who, device: device, wake: make(chan struct{}, 1), person: p,
+		openedAt: now, heardAt: now, visitAt: now.Add(visitInterval),
+	}}
+	dv.users.addInboxLocked(&in.inboxState)
 	var readUntil time.Time
 	if err == nil {
 		readUntil = in.catchUpLocked(found)
@@ -152,7 +145,7 @@ func (dv *delivery) connect(ctx context.Context, who Who, device string) (*Inbox
 	for _, e := range slices.Backward(append(newest(dv.board.liveOf[p.id], "", maxReplayed), newest(dv.board.endedOf[p.id], "", maxReplayed)...)) {
 		in.replayLocked(&e.record.Call, e, readUntil)
 	}
-	dv.announceSessionLocked(p, true)
+	dv.users.announceSessionLocked(p, true)
 	return in, nil
 }
 
@@ -184,7 +177,7 @@ func (in *Inbox) awaitDatabase(catchUp *store.Request) {
 			dv.mu.Lock()
 			if done = true; in.err == nil {
 				in.catchUpLocked(found)
-				dv.announceSessionLocked(in.person, true)
+				dv.users.announceSessionLocked(in.person, true)
 			}
 			dv.mu.Unlock()
 		}
@@ -233,60 +226,6 @@ func (dv *delivery) deliverLocked(p *person, e *entry, old *call.Record) {
 	}
 }
 
-// tell queues a message in all inboxes of a user on this node.
-func (p *person) tell(m Message) {
-	for _, in := range p.inboxes {
-		in.tell(m)
-	}
-}
-
-// showSettingsLocked queues the user's settings for the devices that have another version, in place of any that wait.
-func (p *person) showSettingsLocked() {
-	for _, in := range p.inboxes {
-		if in.version != p.user.Version {
-			in.version = p.user.Version
-			in.queue = slices.DeleteFunc(in.queue, func(m Message) bool { return m.Settings != nil })
-			in.tell(Message{Settings: p.user})
-		}
-	}
-}
-
-// tell queues a message. An inbox that is full gets no more, and its reader closes it.
-func (in *Inbox) tell(m Message) {
-	if len(in.queue) >= maxMessages && in.err == nil {
-		in.err = ErrBehind
-	}
-	in.addLocked(m)
-}
-
-func (in *Inbox) addLocked(m Message) {
-	if in.err == nil {
-		in.queue = append(in.queue, m)
-	}
-	switch {
-	case m.Call == nil:
-	case len(in.unacked) < maxMessages:
-		if in.unacked == nil {
-			in.unacked = map[string]time.Time{}
-		}
-		in.unacked[m.Event.ID] = m.Event.At
-	case in.forgotten.IsZero():
-		in.forgotten = m.Event.At
-	}
-	in.signal()
-}
-
-func (in *Inbox) signal() {
-	if in.notify != nil {
-		in.notify()
-		return
-	}
-	select {
-	case in.wake <- struct{}{}:
-	default:
-	}
-}
-
 // Ready has a value when Take may have something new.
 func (in *Inbox) Ready() <-chan struct{} { return in.wake }
 
@@ -318,7 +257,7 @@ func (in *Inbox) Heard() {
 	in.dv.mu.Lock()
 	defer in.dv.mu.Unlock()
 	if in.heardAt = in.dv.clock.Now(); in.heardAt.After(in.visitAt) && in.err == nil {
-		in.visitLocked()
+		in.dv.users.visitLocked(&in.inboxState)
 	}
 }
 
@@ -344,7 +283,7 @@ func (in *Inbox) SetAway(away bool) {
 	defer in.dv.mu.Unlock()
 	if in.away != away && in.err == nil {
 		in.away = away
-		in.dv.announceSessionLocked(in.person, false)
+		in.dv.users.announceSessionLocked(in.person, false)
 	}
 }
 
@@ -352,66 +291,5 @@ func (in *Inbox) SetAway(away bool) {
 func (in *Inbox) Close() {
 	in.dv.mu.Lock()
 	defer in.dv.mu.Unlock()
-	in.closeLocked(errClosed)
-}
-
-func (in *Inbox) closeLocked(why error) {
-	p := in.person
-	i := slices.Index(p.inboxes, in)
-	if i < 0 {
-		return
-	}
-	p.inboxes, in.err, in.queue = slices.Delete(p.inboxes, i, i+1), why, nil
-	in.signal()
-	in.visitLocked()
-	delete(in.dv.signedIn, in)
-	in.dv.metrics.inboxes.Dec()
-	in.dv.announceSessionLocked(p, false)
-}
-
-func (dv *delivery) closeInboxesLocked(p *person, why error) {
-	for len(p.inboxes) > 0 {
-		p.inboxes[0].closeLocked(why)
-	}
-}
-
-func (p *person) keepsOut(who Who, device string) bool {
-	return !who.Backend && p.user != nil && p.user.KeepsOut(device, who.Issued)
-}
-
-// closeLostLocked closes the inboxes of the devices that were signed out.
-func (p *person) closeLostLocked() {
-	for _, in := range slices.Clone(p.inboxes) {
-		if p.keepsOut(in.who, in.device) {
-			in.closeLocked(ErrSignedOut)
-		}
-	}
-}
-
-// visitLocked queues for the database when the device was seen, and how far it has read.
-func (in *Inbox) visitLocked() {
-	v := store.Visit{User: in.person.id, Device: in.device, Seen: in.dv.clock.Now()}
-	if in.caughtUp {
-		v.ReadUntil = in.heardAt.Add(-lateEvents)
-		unread := func(at time.Time) {
-			if !at.IsZero() && !at.After(v.ReadUntil) {
-				v.ReadUntil = at.Add(-time.Millisecond)
-			}
-		}
-		unread(in.forgotten)
-		for _, at := range in.unacked {
-			unread(at)
-		}
-	}
-	in.visitAt = v.Seen.Add(visitInterval)
-	if !call.IsGuest(v.User) {
-		in.dv.journal.visit(v)
-	}
-}
-
-// announceSessionLocked tells the homes of a user which devices are connected here, and with withSettings what the user has chosen.
-func (dv *delivery) announceSessionLocked(p *person, withSettings bool) {
-	dv.users.setSessionLocked(p, p.ownSession(dv.self))
-	dv.presence.watchContactsLocked(p)
-	dv.follower.declareLocked(p, withSettings)
+	in.dv.users.closeInboxLocked(&in.inboxState, errClosed)
 }

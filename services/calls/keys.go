@@ -42,7 +42,7 @@ func (dc *decider) decideKey(ctx context.Context, id string, c command) (*call.C
 		return nil, err
 	}
 	c.Call = id
-	if invited, sure := dc.replicas.awaitInvitation(ctx, id, c.User); !invited {
+	if invited, sure := dc.awaitInvitation(ctx, id, c.User); !invited {
 		return dc.actOnStored(ctx, c, sure)
 	}
 	record, err := dc.decide(ctx, c)
@@ -58,7 +58,7 @@ func (c *command) newKey() *call.NewKey { return cmp.Or(c.Key, new(call.NewKey))
 // HasKeys reports whether a room is that of a call whose devices have keys. They publish their sources anew without encryption once it is recorded.
 func (s *Service) HasKeys(ctx context.Context, room string) (has bool) {
 	if id, ok := callOf(room); ok {
-		s.replicas.catchUp(ctx, id, false, func() bool {
+		s.decider.catchUp(ctx, id, false, func() bool {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			has = s.board.calls[id] != nil && s.board.calls[id].record.HasPublicKeys()

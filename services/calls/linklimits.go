@@ -96,7 +96,7 @@ func (lb *lobby) readLink(ctx context.Context, code, user, network string) (*sto
 	if user != "" {
 		sender = "user " + user
 	}
-	if err := lb.links.allow(id, sender, user != "", time.Now()); err != nil {
+	if err := lb.limits.links.allow(id, sender, user != "", time.Now()); err != nil {
 		return nil, err
 	}
 	found, err := lb.db.try(ctx, &store.Request{Links: &store.LinkRequest{ID: id}})
@@ -104,7 +104,7 @@ func (lb *lobby) readLink(ctx context.Context, code, user, network string) (*sto
 		return nil, errNoDatabase
 	}
 	works := len(found.Links) == 1 && subtle.ConstantTimeCompare([]byte(found.Links[0].Code), []byte(code)) == 1
-	if lb.links.note(id, sender, works, time.Now()); !works {
+	if lb.limits.links.note(id, sender, works, time.Now()); !works {
 		return nil, errNoLink
 	}
 	return &found.Links[0], nil

@@ -13,25 +13,35 @@ import (
 	"github.com/meridian-sfu/meridian/services/calls/user"
 )
 
-// This file finds out about users: from this node if it is their home or follows them, else from their homes, and last from the database.
+// This file finds out about users: from this node if it is their shard node or follows them, else from their shard
+// nodes, and last from the database.
 
 const (
 	usersAtOnce = 50 // Users with the longest lists still fit into a message.
-	// urgentTimeout is how long a ring or a device waits for one home. It allows for a new connection to another continent.
+	// urgentTimeout is how long a ring or a device waits for one shard node. It allows for a new connection to another
+	// continent.
 	urgentTimeout = 750 * time.Millisecond
 )
 
-// resolver finds users in this node's cache, at their homes, or in the database.
+// resolver finds users in this node's cache, at their shard nodes, or in the database.
 type resolver struct {
-	*tenant
-	board    *board
-	follower *follower
-	peers    *messenger
-	policy   *policy
-	users    *userTable
+	*scope
+	resolverDeps
 }
 
-// query asks a home for the states of users.
+type resolverDeps struct {
+	db        projectDatabase
+	board     *board
+	policy    *policy
+	messenger *messenger
+	users     *userTable
+}
+
+func newResolver(sc *scope, deps resolverDeps) *resolver {
+	return &resolver{scope: sc, resolverDeps: deps}
+}
+
+// query asks a shard node for the states of users.
 type query struct {
 	Users  []string `json:"users"`
 	Live   bool     `json:"live,omitempty"`   // include the calls that have not ended
@@ -40,13 +50,13 @@ type query struct {
 	Device string   `json:"device,omitempty"` // whose receipts to include
 	Caller string   `json:"caller,omitempty"` // user to check against the rate limit, for Rings rings
 	Rings  int      `json:"rings,omitempty"`
-	After  *version `json:"after,omitempty"` // version that the home takes first
+	After  *version `json:"after,omitempty"` // version that the shard node takes first
 
-	urgent bool // skip a slow home
+	urgent bool // skip a slow shard node
 	fresh  bool // bypass this node's cache
 }
 
-// canAnswerLocked reports whether this node knows enough about a user to answer a query without the user's home.
+// canAnswerLocked reports whether this node knows enough about a user to answer a query without the user's primary.
 func (rs *resolver) canAnswerLocked(q *query, id string) bool {
 	p := rs.users.people[id]
 	switch {
@@ -59,38 +69,39 @@ func (rs *resolver) canAnswerLocked(q *query, id string) bool {
 	return q.Caller != "" && id != q.Caller && !p.told.Busy
 }
 
-// lookUp returns the state of each user of a query. It asks each home once, all at the same time, and the second where the first does not answer.
+// lookUp returns the state of each user of a query. It asks each shard node once, all at the same time, and the second
+// where the first does not answer.
 func (rs *resolver) lookUp(ctx context.Context, q query) map[string]*userState {
 	answers := make(map[string]*userState, len(q.Users))
-	homes := map[string][]mesh.NodeID{}
+	shards := map[string][]mesh.NodeID{}
 	rs.mu.Lock()
 	for _, id := range q.Users {
 		if rs.canAnswerLocked(&q, id) {
 			answers[id] = rs.users.queryLocked(&q, id)
-		} else if homes[id] = rs.homes(id); homes[id][0] == rs.self {
+		} else if shards[id] = rs.shardOf(id); shards[id][0] == rs.self {
 			answers[id] = rs.users.queryLocked(&q, id)
-			delete(homes, id)
+			delete(shards, id)
 		}
 	}
 	rs.mu.Unlock()
-	for rank := 0; rank < userHomes && len(homes) > 0; rank++ {
-		byHome := map[mesh.NodeID][]string{}
-		for id, nodes := range homes {
+	for rank := 0; rank < shardNodes && len(shards) > 0; rank++ {
+		byNode := map[mesh.NodeID][]string{}
+		for id, nodes := range shards {
 			if rank < len(nodes) {
-				byHome[nodes[rank]] = append(byHome[nodes[rank]], id)
+				byNode[nodes[rank]] = append(byNode[nodes[rank]], id)
 			}
 		}
 		var asking []func()
-		for node, ids := range byHome {
+		for node, ids := range byNode {
 			for some := range slices.Chunk(ids, usersAtOnce) {
 				asking = append(asking, func() {
-					list := rs.askHome(ctx, node, q, some)
+					list := rs.askShard(ctx, node, q, some)
 					rs.mu.Lock()
 					defer rs.mu.Unlock()
 					for _, st := range list {
 						if st != nil && slices.Contains(some, st.ID) && (st.User == nil || st.User.ID == st.ID) {
 							answers[st.ID] = rs.completeLocked(&q, st)
-							delete(homes, st.ID)
+							delete(shards, st.ID)
 						}
 					}
 				})
@@ -100,7 +111,7 @@ func (rs *resolver) lookUp(ctx context.Context, q query) map[string]*userState {
 	}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	for id := range homes {
+	for id := range shards {
 		answers[id] = rs.users.queryLocked(&q, id)
 		answers[id].unanswered = true
 	}
@@ -123,22 +134,22 @@ func together(fs ...func()) {
 	wg.Wait()
 }
 
-// askHome returns nothing if the home does not answer.
-func (rs *resolver) askHome(ctx context.Context, node mesh.NodeID, q query, ids []string) []*userState {
+// askShard returns nothing if the shard node does not answer.
+func (rs *resolver) askShard(ctx context.Context, node mesh.NodeID, q query, ids []string) []*userState {
 	timeout := findTimeout
 	if q.Users = ids; q.urgent {
 		timeout = urgentTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	a, err := rs.peers.ask(ctx, node, &request{Query: &q})
+	a, err := rs.messenger.ask(ctx, node, &request{Query: &q})
 	if err != nil {
 		return nil
 	}
 	return a.States
 }
 
-// completeLocked adds to the answer of a home what this node knows, and the home may not have heard yet.
+// completeLocked adds to the answer of a shard node what this node knows, and the shard node may not have heard yet.
 func (rs *resolver) completeLocked(q *query, st *userState) *userState {
 	own := rs.users.queryLocked(q, st.ID)
 	st.Calls = slices.DeleteFunc(st.Calls, func(v *version) bool { return !v.valid() || v.Of(st.ID) == nil })
@@ -155,7 +166,7 @@ func (rs *resolver) completeLocked(q *query, st *userState) *userState {
 	if st.Calls = slices.DeleteFunc(st.Calls, func(v *version) bool { return v.Of(st.ID) == nil }); q.Live {
 		st.activity = activityIn(st.Calls, st.ID)
 	}
-	if p := rs.users.people[st.ID]; p != nil && len(p.homes) > 0 {
+	if p := rs.users.people[st.ID]; p != nil && len(p.shard) > 0 {
 		if st.Sessions = p.withOwn(rs.self, st.Sessions); p.user != nil && (st.User == nil || p.user.Version > st.User.Version) {
 			st.User = p.user
 		}
@@ -170,7 +181,8 @@ func (rs *resolver) lookUpOne(ctx context.Context, id string, q query) *userStat
 	return rs.lookUp(ctx, q)[id]
 }
 
-// load reads the users that their homes lack from the database, and gives them to the homes. It reports whether the database answered at once.
+// load reads the users that their shard nodes lack from the database, and gives them to the shard nodes. It reports
+// whether the database answered at once.
 func (rs *resolver) load(ctx context.Context, states ...*userState) (complete bool) {
 	states = slices.DeleteFunc(slices.Clone(states), func(st *userState) bool { return st.User != nil })
 	complete = true
@@ -259,13 +271,14 @@ func (rs *resolver) lookUpForRing(ctx context.Context, who Who, ids []string) ma
 	return known
 }
 
-// lookUpSettled is lookUpForRing, which it repeats while a user is not found and has a new home, which may lack the user's devices.
+// lookUpSettled is lookUpForRing, which it repeats while a user is not found and has a new shard node, which may lack
+// the user's devices.
 func (rs *resolver) lookUpSettled(ctx context.Context, who Who, ids []string) map[string]*userState {
 	for until := time.Now().Add(findTimeout); ; {
 		known, moving := rs.lookUpForRing(ctx, who, ids), false
 		rs.mu.Lock()
 		for _, id := range ids {
-			if st := known[id]; !st.reachable() && rs.follower.movesLocked("user/"+id) {
+			if st := known[id]; !st.reachable() && rs.messenger.movesLocked("user/"+id) {
 				st.unanswered, moving = true, true
 			}
 		}

@@ -34,15 +34,23 @@ var errNotStarted = refusalOf(call.ErrNotStarted)
 
 // lobby lets people into meetings by their links, and watches the waiting rooms.
 type lobby struct {
-	*tenant
+	*scope
+	lobbyDeps
+}
+
+type lobbyDeps struct {
+	db       projectDatabase
 	board    *board
-	decider  *decider
-	dialer   *dialer
+	limits   *rateLimits
 	policy   *policy
 	replicas *replicator
+	decider  *decider
 	resolver *resolver
+	dialer   *dialer
+}
 
-	links *linkLimits
+func newLobby(sc *scope, deps lobbyDeps) *lobby {
+	return &lobby{scope: sc, lobbyDeps: deps}
 }
 
 // Meeting is what a link leads to.
@@ -99,15 +107,15 @@ func (v *Visit) check(guest bool) error {
 // CheckLink returns what the link with a code leads to. network is that of the sender's address.
 func (s *Service) CheckLink(ctx context.Context, code, network string) (m *Meeting, err error) {
 	defer func() { s.metrics.countLinkRequest(err) }()
-	l, err := s.meetings.readLink(ctx, code, "", network)
+	l, err := s.lobby.readLink(ctx, code, "", network)
 	if err != nil {
 		return nil, err
 	}
-	running, err := s.meetings.runningCall(ctx, l, false)
+	running, err := s.lobby.runningCall(ctx, l, false)
 	if err != nil {
 		return nil, err
 	}
-	open := l.Admission == store.AdmitAnybody && !s.meetings.holdsGuests(running)
+	open := l.Admission == store.AdmitAnybody && !s.lobby.holdsGuests(running)
 	return &Meeting{Title: l.Title, HostName: l.UserName, Running: running != "", Open: open}, nil
 }
 
@@ -121,7 +129,7 @@ func (lb *lobby) holdsGuests(id string) bool {
 
 // ConnectGuest is Connect for a guest of a call. The error is ErrSignedOut once nodes have forgotten the call, or the call its guest.
 func (s *Service) ConnectGuest(ctx context.Context, id string, who Who, device string) (*Inbox, error) {
-	switch invited, sure := s.replicas.awaitInvitation(ctx, id, who.User); {
+	switch invited, sure := s.decider.awaitInvitation(ctx, id, who.User); {
 	case invited:
 		return s.Connect(ctx, who, device)
 	case sure && s.cluster.Quorum():
@@ -156,12 +164,12 @@ func (s *Service) Join(ctx context.Context, who Who, v Visit) (_ *call.Call, id 
 		return nil, "", err
 	}
 	defer func() { s.metrics.countLinkRequest(err) }()
-	l, err := s.meetings.readLink(ctx, v.Link, who.User, v.Network)
+	l, err := s.lobby.readLink(ctx, v.Link, who.User, v.Network)
 	if err != nil {
 		return nil, "", err
 	}
 	if who.User == "" {
-		return s.meetings.joinAsGuest(ctx, l, &v)
+		return s.lobby.joinAsGuest(ctx, l, &v)
 	}
 	c := command{Verb: join, User: who.User, Request: v.id(who, "join"+l.ID)}
 	if before, _, err := s.repeats.executed(ctx, repeat{User: who.User, Request: c.Request}); err != nil {
@@ -170,18 +178,19 @@ func (s *Service) Join(ctx context.Context, who Who, v Visit) (_ *call.Call, id 
 		return &before.Call, who.User, nil
 	}
 	c.Visitor = v.visitor(who.User, who.Name, l)
-	s.meetings.meetVisitor(ctx, who, c.Visitor, l)
+	s.lobby.meetVisitor(ctx, who, c.Visitor, l)
 	var r *call.Record
 	if (c.Visitor.Owner || c.Visitor.Host || c.Visitor.Admitted) && l.Call == "" {
-		r, err = s.meetings.joinOrStart(ctx, l, c)
+		r, err = s.lobby.joinOrStart(ctx, l, c)
 	} else {
-		r, err = s.meetings.joinRunning(ctx, l, func(string) command { return c })
+		r, err = s.lobby.joinRunning(ctx, l, func(string) command { return c })
 	}
 	if err != nil {
 		return nil, "", err
 	}
 	if i := r.Of(who.User); i != nil && i.In() { // As with any accept, the user leaves the other calls.
-		if r, err = s.decider.decideFor(ctx, command{Call: r.ID, Verb: Accept, User: who.User, Device: v.Device, Leg: v.Leg}, false); err != nil {
+		accept := command{Call: r.ID, Verb: Accept, User: who.User, Device: v.Device, Leg: v.Leg}
+		if r, err = s.decideFor(ctx, accept, false); err != nil {
 			return nil, "", err
 		}
 	}
@@ -289,7 +298,7 @@ func (lb *lobby) joinOrStart(ctx context.Context, l *store.Link, c command) (*ca
 func (lb *lobby) newMeetingID(first string) (string, error) {
 	lb.mu.Lock()
 	defer lb.mu.Unlock()
-	id := lb.dialer.newIDLocked([]mesh.NodeID{lb.home(first)})
+	id := lb.dialer.newIDLocked([]mesh.NodeID{lb.primaryOf(first)})
 	if lb.replicas.records.Own() >= maxCalls {
 		return "", errOverloaded
 	}
@@ -299,10 +308,13 @@ func (lb *lobby) newMeetingID(first string) (string, error) {
 func (lb *lobby) startMeeting(l *store.Link, by *command) *call.Record {
 	lb.mu.Lock()
 	defer lb.mu.Unlock()
-	r := &call.Record{Call: call.StartMeeting(l.Started, string(lb.deps.Region), l.Title, *by.Visitor, lb.clock.Now()), Node: string(lb.self)}
+	r := &call.Record{
+		Call: call.StartMeeting(l.Started, string(lb.region), l.Title, *by.Visitor, lb.clock.Now()),
+		Node: string(lb.self),
+	}
 	r.Remember(by.Request)
 	e := lb.board.entry(r.ID)
 	e.starting = true
-	lb.replicas.publishLocked(e, r)
+	lb.decider.publishLocked(e, r)
 	return r
 }

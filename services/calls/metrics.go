@@ -23,11 +23,8 @@ type metrics struct {
 	mos                   *prometheus.HistogramVec
 }
 
-func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
+func newMetrics(reg prometheus.Registerer) *metrics {
 	f := promauto.With(reg)
-	opts := func(name, help string) prometheus.Opts {
-		return prometheus.Opts{Namespace: "meridian", Subsystem: "calls", Name: name, Help: help}
-	}
 	counter := func(name, help string) prometheus.Counter {
 		return f.NewCounter(prometheus.CounterOpts(opts(name, help)))
 	}
@@ -55,26 +52,6 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 		mos: f.NewHistogramVec(histogram("mos", "Mean opinion score of a participant in a call, by kind of network, and whether its node or its device measured.",
 			2.5, 3, 3.5, 4, 4.3), []string{"network", "measured_by"}),
 	}
-	f.NewGaugeFunc(prometheus.GaugeOpts(opts("live", "Calls of the whole mesh that ring or are active, as this node knows them.")), func() float64 {
-		return s.projects.inMesh(liveCalls, func(l mesh.Load) uint32 { return l.Calls })
-	})
-	f.NewGaugeFunc(prometheus.GaugeOpts(opts("unstored", "Ended calls of the whole mesh that wait for the database.")), s.projects.unstoredInMesh)
-	kept := func(what string, count func(*Service) int) {
-		o := opts("kept_"+what, "The "+what+" in this node's memory: those that its own clients need, and those of its shard.")
-		f.NewGaugeFunc(prometheus.GaugeOpts(o), func() float64 {
-			sum := 0
-			s.projects.each(func(of *Service) {
-				of.mu.Lock()
-				defer of.mu.Unlock()
-				sum += count(of)
-			})
-			return float64(sum)
-		})
-	}
-	kept("calls", func(of *Service) int { return len(of.board.calls) })
-	kept("users", func(of *Service) int { return len(of.users.people) })
-	f.NewGaugeFunc(prometheus.GaugeOpts(opts("clock_behind_seconds", "Clock skew: how far this node is behind the others; negative if it is ahead. Calls correct their times by it.")),
-		func() float64 { return s.clock.Behind().Seconds() })
 	for _, verb := range MeetingVerbs {
 		m.actions.WithLabelValues(string(verb))
 	}
@@ -97,6 +74,42 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 		m.mos.WithLabelValues(network, "device")
 	}
 	return m
+}
+
+func opts(name, help string) prometheus.Opts {
+	return prometheus.Opts{Namespace: "meridian", Subsystem: "calls", Name: name, Help: help}
+}
+
+// registerGauges adds the metrics that are read from the services of all projects.
+func (ps *projectSet) registerGauges(reg prometheus.Registerer) {
+	gauge := func(name, help string, read func() float64) {
+		promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts(opts(name, help)), read)
+	}
+	gauge("live",
+		"Calls of the whole mesh that ring or are active, as this node knows them.",
+		func() float64 {
+			return ps.inMesh(liveCalls, func(l mesh.Load) uint32 { return l.Calls })
+		})
+	gauge("unstored",
+		"Ended calls of the whole mesh that wait for the database.",
+		ps.unstoredInMesh)
+	kept := func(what string, count func(*Service) int) {
+		help := "The " + what + " in this node's memory: those that its own clients need, and those of its shard."
+		gauge("kept_"+what, help, func() float64 {
+			sum := 0
+			ps.each(func(of *Service) {
+				of.mu.Lock()
+				defer of.mu.Unlock()
+				sum += count(of)
+			})
+			return float64(sum)
+		})
+	}
+	kept("calls", func(of *Service) int { return len(of.board.calls) })
+	kept("users", func(of *Service) int { return len(of.users.people) })
+	gauge("clock_behind_seconds",
+		"Clock skew: how far this node is behind the others; negative if it is ahead. Calls correct their times by it.",
+		func() float64 { return ps.clock.Behind().Seconds() })
 }
 
 // count counts a change that this node has decided. old is nil for a new call.
@@ -155,7 +168,7 @@ func liveCalls(b *board) map[string]*entry     { return b.live }
 func unstoredCalls(b *board) map[string]*entry { return b.unstored }
 
 func (ps *projectSet) countAll(set callSet) (n int) {
-	ps.each(func(of *Service) { n += of.replicas.count(set(&of.board)) })
+	ps.each(func(of *Service) { n += of.replicas.count(set(of.board)) })
 	return n
 }
 

@@ -11,10 +11,15 @@ import (
 
 // webhookOutbox queues the milestones of calls until their events are safe.
 type webhookOutbox struct {
-	*tenant
+	*scope
+	sink     Webhooks // nil unless the mesh has receivers
 	board    *board
-	journal  *journal
 	replicas *replicator
+	history  *historyWriter
+}
+
+func newWebhookOutbox(sc *scope, sink Webhooks, b *board, rp *replicator, hw *historyWriter) *webhookOutbox {
+	return &webhookOutbox{scope: sc, sink: sink, board: b, replicas: rp, history: hw}
 }
 
 // Webhooks takes the milestones of calls for the application. Its methods must neither block nor use the service.
@@ -48,7 +53,7 @@ func (d *Deps) sendsWebhooks() bool {
 
 // queueMilestonesLocked queues the events of a call that are neither safe nor queued here.
 func (wo *webhookOutbox) queueMilestonesLocked(e *entry) {
-	if !wo.deps.sendsWebhooks() {
+	if !wo.sendsWebhooks() {
 		return
 	}
 	// The backend hears of no beginning while the loss of this node would leave it without an end.
@@ -58,7 +63,7 @@ func (wo *webhookOutbox) queueMilestonesLocked(e *entry) {
 	for _, m := range e.record.Milestones() {
 		if !slices.Contains(e.safe, m.Name) && !slices.Contains(e.queued, m.Name) {
 			e.queued = append(e.queued, m.Name)
-			wo.deps.Webhooks.Add(e.record.WithoutKeys().ForBackend(), m, e.record.Epoch)
+			wo.sink.Add(e.record.WithoutKeys().ForBackend(), m, e.record.Epoch)
 		}
 	}
 }
@@ -74,11 +79,6 @@ func (wo *webhookOutbox) noteStarted(id string) {
 	}
 }
 
-// awaitsWebhookLocked reports whether the end of a call may not be stored yet. A node that finds an end in the database takes its event for safe.
-func (wo *webhookOutbox) awaitsWebhookLocked(e *entry) bool {
-	return e.record.State == call.Ended && wo.board.unsure[e.record.ID] != nil && wo.redundant()
-}
-
 // secureMilestonesLocked notes in the calls of this node which events have become safe.
 func (wo *webhookOutbox) secureMilestonesLocked() {
 	for id, e := range wo.board.unsure {
@@ -88,13 +88,13 @@ func (wo *webhookOutbox) secureMilestonesLocked() {
 		}
 		wo.queueMilestonesLocked(e) // They may be from before a restart.
 		for _, m := range e.record.Milestones() {
-			if !slices.Contains(e.safe, m.Name) && slices.Contains(e.queued, m.Name) && wo.deps.Webhooks.Safe(id, m) {
+			if !slices.Contains(e.safe, m.Name) && slices.Contains(e.queued, m.Name) && wo.sink.Safe(id, m) {
 				e.safe = withAll(e.safe, []string{m.Name})
 			}
 		}
 		if wo.replicas.reviseLocked(e); allSafe(&e.record.Call, e.safe) {
 			delete(wo.board.unsure, id)
-			wo.journal.writer.Wake()
+			wo.history.writer.Wake()
 		}
 	}
 }

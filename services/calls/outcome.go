@@ -37,11 +37,12 @@ func (s *Service) Refused(ctx context.Context, c *token.Claims, why call.Cause) 
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, refusalTimeout)
 	defer cancel()
-	_, _ = s.peers.ask(ctx, node, &request{Refusal: &roomNews{Call: id, Identity: string(c.Identity), Refused: why}}) // Without it, the user is just missing.
+	// Without it, the user is just missing.
+	_, _ = s.messenger.ask(ctx, node, &request{Refusal: &roomNews{Call: id, Identity: string(c.Identity), Refused: why}})
 }
 
 // failureLocked returns why a call that ends now has failed, or "". e still has the record from before the end.
-func (rr *roomReconciler) failureLocked(e *entry, now time.Time) call.Cause {
+func (dc *decider) failureLocked(e *entry, now time.Time) call.Cause {
 	r, connected := e.record, 0
 	for n := range r.Invitations {
 		if e.hadMedia(r.Invitations[n].User) {
@@ -59,7 +60,7 @@ func (rr *roomReconciler) failureLocked(e *entry, now time.Time) call.Cause {
 		// A user who never connected does not fail a call in which others have talked.
 		i := &r.Invitations[n]
 		if had := e.hadMedia(i.User); had && i.In() || !had && connected < 2 && i.State == call.Accepted {
-			causes = append(causes, rr.troubleLocked(e, i, now))
+			causes = append(causes, dc.troubleLocked(e, i, now))
 		}
 	}
 	for _, cause := range []call.Cause{call.LimitReached, call.JoinRefused, call.NodeFailed, call.NotConnected, call.ConnectionLost} { // most specific first
@@ -71,7 +72,7 @@ func (rr *roomReconciler) failureLocked(e *entry, now time.Time) call.Cause {
 }
 
 // troubleLocked returns what keeps a user from having media, or did when the user left.
-func (rr *roomReconciler) troubleLocked(e *entry, i *call.Invitation, now time.Time) call.Cause {
+func (dc *decider) troubleLocked(e *entry, i *call.Invitation, now time.Time) call.Cause {
 	var a attendance
 	if e.room != nil {
 		a = e.room.users[i.Identity]
@@ -82,9 +83,10 @@ func (rr *roomReconciler) troubleLocked(e *entry, i *call.Invitation, now time.T
 	switch {
 	case a.refused != "":
 		return a.refused
-	case e.record.State == call.Ringing, a.hungUp, !rr.cluster.Quorum(): // Without a quorum this node may be the one that is cut off.
+	case e.record.State == call.Ringing, a.hungUp, !dc.cluster.Quorum():
+		// Without a quorum this node may be the one that is cut off.
 		return ""
-	case rr.onFailedNode(e.staysOf(i.User)):
+	case dc.onFailedNode(e.staysOf(i.User)):
 		return call.NodeFailed
 	case a.downSince.IsZero() || now.Sub(later(a.downSince, e.record.AnsweredAt)) < connectWithin:
 		return ""
@@ -97,12 +99,12 @@ func (rr *roomReconciler) troubleLocked(e *entry, i *call.Invitation, now time.T
 }
 
 // onFailedNode reports whether the latest of a user's stays was cut short by the failure of its node.
-func (rr *roomReconciler) onFailedNode(stays []stay) bool {
+func (dc *decider) onFailedNode(stays []stay) bool {
 	if len(stays) == 0 {
 		return false
 	}
 	last := slices.MaxFunc(stays, func(a, b stay) int { return a.Until.Compare(b.Until) })
-	return !last.Ended && rr.cluster.Gone(last.Node)
+	return !last.Ended && dc.cluster.Gone(last.Node)
 }
 
 // hadMedia reports whether a user's media has ever been up in the call. Only the stays survive a takeover.

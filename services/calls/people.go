@@ -15,50 +15,66 @@ import (
 )
 
 const (
-	keepPerson       = 2 * time.Minute // A user without connected devices stays at the homes for this long.
+	keepPerson       = 2 * time.Minute // A user without connected devices stays at the shard nodes for this long.
 	keepReceipts     = 5 * time.Minute // No call rings longer.
 	maxUserReceipts  = 512
 	maxPeoplePerNode = 1 << 20 // limits the users that this node keeps because of any one other node
 )
 
-// userTable has the users whom this node follows, and serves those whose home it is.
+// userTable has the users whom this node knows. It serves those of its shard (shard.go), follows those whom its
+// devices need (interest.go), and shows their presence (presence.go).
 type userTable struct {
-	*tenant
-	board    *board
-	follower *follower
-	limits   *rateLimits
-	peers    *messenger
-	policy   *policy
-	presence *presenceHub
-	replicas *replicator
+	*scope
+	userDeps
 
-	people map[string]*person  // guarded by mu
-	named  map[mesh.NodeID]int // guarded by mu; the number of people by person.from
+	people   map[string]*person       // guarded by mu
+	named    map[mesh.NodeID]int      // guarded by mu; the number of people by person.from
+	watchers index[*person]           // guarded by mu; users with an inbox here, by their contacts
+	settling map[*person]time.Time    // guarded by mu; until when the presence of a user who has moved is held back
+	signedIn map[*inboxState]struct{} // guarded by mu; the inboxes of sign-ins with a passkey
 }
 
-// person is a user whose home this node is, or whom it follows.
+type userDeps struct {
+	board     *board
+	limits    *rateLimits
+	policy    *policy
+	messenger *messenger
+	replicas  *replicator
+	history   *historyWriter
+	decider   *decider
+}
+
+func newUserTable(sc *scope, deps userDeps) *userTable {
+	return &userTable{
+		scope: sc, userDeps: deps,
+		people: map[string]*person{}, named: map[mesh.NodeID]int{}, watchers: index[*person]{},
+		settling: map[*person]time.Time{}, signedIn: map[*inboxState]struct{}{},
+	}
+}
+
+// person is a user whose shard node this node is, or whom it follows.
 type person struct {
 	id       string
 	key      denylist.Key
 	reload   bool        // settings outdated, and to be read again
 	from     mesh.NodeID // node that first named the user
 	user     *user.User  // immutable; nil until the database has answered
-	sessions []session   // this node's, and those reported to it as a home; copy on write
+	sessions []session   // this node's, and those reported to it as a shard node; copy on write
 	lastSeen time.Time   // when the last device disconnected
 	forgetAt time.Time   // expiry, deferred by sessions and followers; for the settings, by activity
 
 	receipts   []receipt // latest acknowledgements of the user's devices
 	receiptsAt time.Time
 
-	placed    []mesh.NodeID             // the user's homes at the latest check
-	followers map[mesh.NodeID]following // nodes that follow the user at this home
+	placed    []mesh.NodeID             // the user's shard nodes at the latest check
+	followers map[mesh.NodeID]following // nodes that follow the user at this shard node
 	reported  activity                  // as last sent to the followers that watch
 
-	homes []mesh.NodeID // where this node follows the user; nil if it does not
-	told  *userState    // latest report of the first home, or nil
+	shard []mesh.NodeID // where this node follows the user; nil if it does not
+	told  *userState    // latest report of the primary, or nil
 
-	inboxes  []*Inbox
-	watching []string // contacts under which presenceHub.watchers has the user
+	inboxes  []*inboxState
+	watching []string // contacts under which userTable.watchers has the user
 	shown    *shown   // nil until this node has watchers of the user, and knows the user's state
 }
 
@@ -74,7 +90,7 @@ type session struct {
 func (ut *userTable) admitLocked(from mesh.NodeID, id string) *person {
 	p := ut.people[id]
 	if p == nil && (from == ut.self || ut.named[from] < maxPeoplePerNode) {
-		p = &person{id: id, key: ut.keyOf(id), from: from, placed: ut.homes(id), forgetAt: ut.clock.Now().Add(keepPerson)}
+		p = &person{id: id, key: ut.keyOf(id), from: from, placed: ut.shardOf(id), forgetAt: ut.clock.Now().Add(keepPerson)}
 		ut.people[id] = p
 		ut.named[from]++
 	}
@@ -83,13 +99,13 @@ func (ut *userTable) admitLocked(from mesh.NodeID, id string) *person {
 
 func (ut *userTable) forgetPersonLocked(p *person) {
 	delete(ut.people, p.id)
-	delete(ut.follower.settling, p)
+	delete(ut.settling, p)
 	if ut.named[p.from]--; ut.named[p.from] == 0 {
 		delete(ut.named, p.from)
 	}
 }
 
-func (p *person) needed() bool { return len(p.sessions)+len(p.followers)+len(p.homes) > 0 }
+func (p *person) needed() bool { return len(p.sessions)+len(p.followers)+len(p.shard) > 0 }
 
 func (ut *userTable) forgetPeopleLocked(now time.Time) {
 	for _, p := range ut.people {
@@ -127,7 +143,7 @@ func (p *person) ownSession(self mesh.NodeID) session {
 	return x
 }
 
-// withOwn returns sessions that a home has reported, with this node's own as it is now.
+// withOwn returns sessions that a shard node has reported, with this node's own as it is now.
 func (p *person) withOwn(self mesh.NodeID, sessions []session) []session {
 	return replaceSession(sessions, p.ownSession(self))
 }
@@ -150,7 +166,7 @@ func (ut *userTable) setSessionLocked(p *person, x session) {
 		return
 	}
 	p.sessions, p.lastSeen = replaceSession(p.sessions, x), ut.clock.Now()
-	ut.presence.showPresenceLocked(p)
+	ut.showPresenceLocked(p)
 	ut.reportLocked(p)
 }
 
@@ -166,7 +182,7 @@ func (ut *userTable) takeUserLocked(from mesh.NodeID, u *user.User) {
 		}
 	}
 	p := ut.people[u.ID]
-	if p == nil && slices.Contains(ut.homes(u.ID), ut.self) {
+	if p == nil && slices.Contains(ut.shardOf(u.ID), ut.self) {
 		p = ut.admitLocked(from, u.ID)
 	}
 	if p == nil || p.user != nil && u.Version < p.user.Version && ut.policy.current(p.user) != nil {
@@ -174,10 +190,10 @@ func (ut *userTable) takeUserLocked(from mesh.NodeID, u *user.User) {
 	}
 	old := p.user
 	p.user = u
-	p.closeLostLocked()
+	ut.closeLostLocked(p)
 	p.showSettingsLocked()
-	ut.presence.watchContactsLocked(p)
-	ut.presence.showPresenceLocked(p)
+	ut.watchContactsLocked(p)
+	ut.showPresenceLocked(p)
 	if old != nil && old.Status != u.Status && len(p.inboxes) > 0 {
 		p.tell(Message{Presence: new(ut.stateLocked(p.id).presence())})
 	}
@@ -232,27 +248,29 @@ func errListFull(list string, most int) *Refusal {
 	return &Refusal{http.StatusBadRequest, "invalid", text, "remove some first"}
 }
 
-// awaitChanges waits until the homes of users have passed their settings on, so that the next ring need not read them.
+// awaitChanges waits until the shard nodes of users have passed their settings on, so that the next ring need not read
+// them.
 func (ut *userTable) awaitChanges(ctx context.Context, users []user.User) {
 	ctx, cancel := context.WithTimeout(ctx, 2*copyTimeout)
 	defer cancel()
 	var waiting []func()
 	for n := range users {
-		for _, node := range ut.homes(users[n].ID) {
-			waiting = append(waiting, func() { _, _ = ut.peers.ask(ctx, node, &request{Changed: &users[n]}) }) // A home that has failed is replaced.
+		for _, node := range ut.shardOf(users[n].ID) {
+			// A shard node that has failed is replaced.
+			waiting = append(waiting, func() { _, _ = ut.messenger.ask(ctx, node, &request{Changed: &users[n]}) })
 		}
 	}
 	together(waiting...)
 }
 
-// announce gives users from the database to their homes, and returns one of them.
+// announce gives users from the database to their shard nodes, and returns one of them.
 func (ut *userTable) announce(users []user.User, wanted string) (u *user.User) {
 	ut.mu.Lock()
 	defer ut.mu.Unlock()
 	for i := range users {
 		n := &notice{Users: []*user.User{&users[i]}}
-		for _, node := range ut.homes(users[i].ID) {
-			ut.peers.sendLocked(node, n)
+		for _, node := range ut.shardOf(users[i].ID) {
+			ut.messenger.sendLocked(node, n)
 		}
 		if ut.takeUserLocked(ut.self, &users[i]); users[i].ID == wanted {
 			u = &users[i]

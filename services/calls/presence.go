@@ -7,15 +7,6 @@ import (
 	"github.com/meridian-sfu/meridian/services/calls/user"
 )
 
-// presenceHub sends changes of presence to the users who watch them.
-type presenceHub struct {
-	*tenant
-	follower *follower
-	users    *userTable
-
-	watchers index[*person] // guarded by mu; users with an inbox here, by their contacts
-}
-
 // shown is what the watchers of a user on this node were last told.
 type shown struct {
 	user     *user.User // decides who may see the presence; may be nil
@@ -47,24 +38,24 @@ func (s *Service) Presence(ctx context.Context, who Who, ids []string) (own user
 	return self.presence(), others, nil
 }
 
-// showPresenceLocked tells the users on this node who have p as a contact what has changed for them. It waits while p moves to another home, which
-// would otherwise show p as offline for a moment.
-func (ph *presenceHub) showPresenceLocked(p *person) {
-	if len(ph.watchers[p.id]) == 0 {
+// showPresenceLocked tells the users on this node who have p as a contact what has changed for them. It waits while p
+// moves to another shard node, which would otherwise show p as offline for a moment.
+func (ut *userTable) showPresenceLocked(p *person) {
+	if len(ut.watchers[p.id]) == 0 {
 		p.shown = nil
 		return
 	}
-	if _, settles := ph.follower.settling[p]; settles || len(p.homes) == 0 || p.told == nil && p.homes[0] != ph.self {
+	if _, settles := ut.settling[p]; settles || len(p.shard) == 0 || p.told == nil && p.shard[0] != ut.self {
 		return
 	}
 	before, now := p.shown, &shown{user: p.user}
 	if p.shown = now; p.user != nil {
-		now.presence = ph.users.stateLocked(p.id).presence()
+		now.presence = ut.stateLocked(p.id).presence()
 	}
 	if before == nil || *before == *now {
 		return
 	}
-	for w := range ph.watchers[p.id] {
+	for w := range ut.watchers[p.id] {
 		sees, saw := now.user != nil && now.user.ShowsTo(w.id), before.user != nil && before.user.ShowsTo(w.id)
 		switch {
 		case sees && (now.presence != before.presence || !saw):
@@ -76,7 +67,7 @@ func (ph *presenceHub) showPresenceLocked(p *person) {
 }
 
 // watchContactsLocked makes a user with an inbox on this node watch the user's contacts, and any other user nobody.
-func (ph *presenceHub) watchContactsLocked(p *person) {
+func (ut *userTable) watchContactsLocked(p *person) {
 	var contacts []string
 	if len(p.inboxes) > 0 && p.user != nil {
 		contacts = p.user.Contacts
@@ -87,22 +78,22 @@ func (ph *presenceHub) watchContactsLocked(p *person) {
 	before := p.watching
 	p.watching = contacts
 	for _, id := range contacts {
-		watched := len(ph.watchers[id]) > 0
-		if ph.watchers.add(id, p); !watched {
-			ph.declareWatchLocked(id)
+		watched := len(ut.watchers[id]) > 0
+		if ut.watchers.add(id, p); !watched {
+			ut.declareWatchLocked(id)
 		}
 	}
 	for _, id := range before {
 		if _, stays := slices.BinarySearch(contacts, id); !stays {
-			if ph.watchers.remove(id, p); len(ph.watchers[id]) == 0 {
-				ph.declareWatchLocked(id)
+			if ut.watchers.remove(id, p); len(ut.watchers[id]) == 0 {
+				ut.declareWatchLocked(id)
 			}
 		}
 	}
 }
 
-func (ph *presenceHub) declareWatchLocked(id string) {
-	p := ph.users.admitLocked(ph.self, id)
-	ph.follower.declareLocked(p, false)
-	ph.showPresenceLocked(p)
+func (ut *userTable) declareWatchLocked(id string) {
+	p := ut.admitLocked(ut.self, id)
+	ut.declareLocked(p, false)
+	ut.showPresenceLocked(p)
 }

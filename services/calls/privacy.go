@@ -14,21 +14,6 @@ import (
 	"github.com/meridian-sfu/meridian/services/calls/user"
 )
 
-// eraser removes a user from calls and from the nodes.
-type eraser struct {
-	*tenant
-	board    *board
-	decider  *decider
-	delivery *delivery
-	journal  *journal
-	peers    *messenger
-	presence *presenceHub
-	recovery *recovery
-	replicas *replicator
-	resolver *resolver
-	users    *userTable
-}
-
 // Profile returns a user from the database, with the user's consents.
 func (s *Service) Profile(ctx context.Context, id string) (*user.User, []user.Consent, error) {
 	found, err := s.db.do(ctx, &store.Request{Users: []string{id}, Consents: id})
@@ -79,7 +64,7 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	if _, err := s.db.do(ctx, new(store.Request)); err != nil {
 		return nil, errNoDatabase
 	}
-	if err := s.eraser.eraseFromLiveCalls(ctx, id); err != nil {
+	if err := s.eraseFromLiveCalls(ctx, id); err != nil {
 		return nil, err
 	}
 	accounts := s.Realm() // Its tokens would make the user again.
@@ -97,7 +82,7 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	}
 	for _, node := range members {
 		wg.Go(func() {
-			a, err := s.eraser.forgetOn(ctx, node, id)
+			a, err := s.forgetOn(ctx, node, id)
 			mu.Lock()
 			defer mu.Unlock()
 			receipt.Recordings, receipt.Webhooks = append(receipt.Recordings, a.Recordings...), receipt.Webhooks+a.Webhooks
@@ -127,10 +112,10 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 }
 
 // eraseFromLiveCalls declines the rings of a user, and has the nodes of the calls that go on erase the user from them.
-func (er *eraser) eraseFromLiveCalls(ctx context.Context, id string) error {
+func (s *Service) eraseFromLiveCalls(ctx context.Context, id string) error {
 	var commands []command
-	for _, callID := range er.gatherLiveCalls(ctx, id) {
-		r, err := er.decider.decide(ctx, command{Call: callID, Verb: read}) // Another node's copy may be outdated.
+	for _, callID := range s.gatherLiveCalls(ctx, id) {
+		r, err := s.decider.decide(ctx, command{Call: callID, Verb: read}) // Another node's copy may be outdated.
 		if errors.Is(err, errUndecided) {
 			return err
 		} else if err != nil || r.State == call.Ended {
@@ -149,34 +134,34 @@ func (er *eraser) eraseFromLiveCalls(ctx context.Context, id string) error {
 		commands = append(commands, command{Call: callID, Verb: erase, User: id})
 	}
 	for _, c := range commands {
-		_, err := er.decider.decide(ctx, c)
+		_, err := s.decider.decide(ctx, c)
 		if errors.Is(err, errUndecided) {
 			return err
 		} else if err != nil && c.Verb == erase { // the user has accepted meanwhile
 			return errInCall
 		}
-		er.replicas.awaitHolders(ctx, c.Call)
+		s.replicas.awaitHolders(ctx, c.Call)
 	}
 	return nil
 }
 
-// gatherLiveCalls makes this node follow the calls of a user that have not ended, and returns their IDs. It asks all nodes, because a home that
-// is new lacks them.
-func (er *eraser) gatherLiveCalls(ctx context.Context, id string) (calls []string) {
+// gatherLiveCalls makes this node follow the calls of a user that have not ended, and returns their IDs. It asks all
+// nodes, because a shard node that is new lacks them.
+func (s *Service) gatherLiveCalls(ctx context.Context, id string) (calls []string) {
 	var asking []func()
-	for _, node := range er.cluster.MemberIDs() {
+	for _, node := range s.cluster.MemberIDs() {
 		asking = append(asking, func() {
-			for _, st := range er.resolver.askHome(ctx, node, query{Live: true}, []string{id}) {
+			for _, st := range s.resolver.askShard(ctx, node, query{Live: true}, []string{id}) {
 				if st != nil {
-					er.replicas.follow(id, st.Calls...)
+					s.replicas.follow(id, st.Calls...)
 				}
 			}
 		})
 	}
 	together(asking...)
-	er.mu.Lock()
-	defer er.mu.Unlock()
-	for e := range er.board.liveOf[id] {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for e := range s.board.liveOf[id] {
 		calls = append(calls, e.record.ID)
 	}
 	return calls
@@ -194,8 +179,8 @@ func eraseFromLive(c *call.Call, user string) error {
 	return nil
 }
 
-func (er *eraser) forgetOn(ctx context.Context, node mesh.NodeID, id string) (a answer, err error) {
-	got, err := er.peers.ask(ctx, node, &request{Erase: id})
+func (s *Service) forgetOn(ctx context.Context, node mesh.NodeID, id string) (a answer, err error) {
+	got, err := s.messenger.ask(ctx, node, &request{Erase: id})
 	switch {
 	case err != nil:
 		return a, err
@@ -205,35 +190,62 @@ func (er *eraser) forgetOn(ctx context.Context, node mesh.NodeID, id string) (a 
 	return *got, nil
 }
 
+// forget removes a user from this node. Afterwards the node writes nothing about the user that it knew before.
+func (s *Service) forget(ctx context.Context, id string) (a answer, err error) {
+	resume := s.history.writer.Pause()
+	s.mu.Lock()
+	s.users.eraseLocked(id)
+	s.replicas.eraseLocked(id)
+	s.history.erase(id)
+	s.mu.Unlock()
+	resume()
+	var inAudit, inRecordings, inWebhooks, inSessions error
+	if s.deps.EraseAudit != nil {
+		a.AuditLines, inAudit = s.deps.EraseAudit(ctx, id)
+	}
+	if s.deps.EraseRecordings != nil {
+		a.Recordings, inRecordings = s.deps.EraseRecordings(ctx, id)
+	}
+	if s.deps.EraseWebhooks != nil {
+		a.Webhooks, inWebhooks = s.deps.EraseWebhooks(ctx, id)
+	}
+	if s.deps.EraseSessions != nil {
+		inSessions = s.deps.EraseSessions(ctx, id)
+	}
+	return a, errors.Join(s.projects.wal.Compact(ctx), inAudit, inRecordings, inWebhooks, inSessions)
+}
+
+// eraseLocked closes the inboxes of a user, and drops what the table has of the user.
+func (ut *userTable) eraseLocked(id string) {
+	if p := ut.people[id]; p != nil {
+		ut.closeInboxesLocked(p, ErrErased)
+		ut.eraseSettingsLocked(p)
+		// A report that this node has sent as a shard node may reach a follower after its own erasure.
+		ut.tellStateLocked(&userState{ID: id, Erased: true}, slices.Collect(maps.Keys(p.followers))...)
+		if !p.needed() {
+			ut.forgetPersonLocked(p)
+		}
+	}
+}
+
 // eraseSettingsLocked drops what this node has of a user besides the ID, which others may still have as a contact.
-func (er *eraser) eraseSettingsLocked(p *person) {
+func (ut *userTable) eraseSettingsLocked(p *person) {
 	p.user, p.receipts, p.lastSeen = nil, nil, time.Time{}
 	if p.told != nil {
 		p.told = &userState{ID: p.id}
 	}
-	er.presence.showPresenceLocked(p)
+	ut.showPresenceLocked(p)
 }
 
-// forget removes a user from this node. Afterwards the node writes nothing about the user that it knew before.
-func (er *eraser) forget(ctx context.Context, id string) (a answer, err error) {
-	resume := er.journal.writer.Pause()
-	er.mu.Lock()
-	if p := er.users.people[id]; p != nil {
-		er.delivery.closeInboxesLocked(p, ErrErased)
-		er.eraseSettingsLocked(p)
-		// A report that this node has sent as a home may reach a follower after its own erasure.
-		er.users.tellStateLocked(&userState{ID: id, Erased: true}, slices.Collect(maps.Keys(p.followers))...)
-		if !p.needed() {
-			er.users.forgetPersonLocked(p)
-		}
-	}
-	for e := range er.board.endedOf[id] {
+// eraseLocked removes a user from the calls that have ended and the leftovers, and from what the board knows besides.
+func (rp *replicator) eraseLocked(id string) {
+	for e := range rp.board.endedOf[id] {
 		r := &call.Record{Call: e.record.Clone(), Node: e.record.Node, Epoch: e.record.Epoch}
 		r.Erase(id)
 		e.record = r
-		er.replicas.amendLocked(e, func(v *version) { v.Record = *r })
+		rp.amendLocked(e, func(v *version) { v.Record = *r })
 	}
-	for _, e := range er.board.calls { // also those whose node has erased the user from their record
+	for _, e := range rp.board.calls { // also those whose node has erased the user from their record
 		e.receipts = slices.DeleteFunc(e.receipts, func(x receipt) bool { return x.User == id })
 		delete(e.measured, id)
 		delete(e.known, id)
@@ -243,28 +255,11 @@ func (er *eraser) forget(ctx context.Context, id string) (a answer, err error) {
 			delete(e.pushes, id)
 		}
 	}
-	for key, l := range er.recovery.leftovers {
+	for key, l := range rp.leftovers {
 		if l.Of(id) != nil {
-			er.recovery.leftovers[key] = leftover{&version{*without(&l.Record, id), l.notes}, l.due}
-			er.recovery.logLocked(key)
+			rp.leftovers[key] = leftover{&version{*without(&l.Record, id), l.notes}, l.due}
+			rp.logLocked(key)
 		}
 	}
-	delete(er.board.endedOf, id)
-	er.journal.erase(id)
-	er.mu.Unlock()
-	resume()
-	var inAudit, inRecordings, inWebhooks, inSessions error
-	if er.deps.EraseAudit != nil {
-		a.AuditLines, inAudit = er.deps.EraseAudit(ctx, id)
-	}
-	if er.deps.EraseRecordings != nil {
-		a.Recordings, inRecordings = er.deps.EraseRecordings(ctx, id)
-	}
-	if er.deps.EraseWebhooks != nil {
-		a.Webhooks, inWebhooks = er.deps.EraseWebhooks(ctx, id)
-	}
-	if er.deps.EraseSessions != nil {
-		inSessions = er.deps.EraseSessions(ctx, id)
-	}
-	return a, errors.Join(er.pending.Compact(ctx), inAudit, inRecordings, inWebhooks, inSessions)
+	delete(rp.board.endedOf, id)
 }

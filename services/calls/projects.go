@@ -4,16 +4,17 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/services/calls/call"
+	"github.com/meridian-sfu/meridian/services/calls/internal/wal"
 	"github.com/meridian-sfu/meridian/services/calls/push"
 	"github.com/meridian-sfu/meridian/services/calls/store"
 	"github.com/meridian-sfu/meridian/tenant/project"
@@ -27,6 +28,14 @@ var errNotDeleted = errors.New("the project is not being deleted")
 // projectSet has the services of a node's projects, and does the work that spans them.
 type projectSet struct {
 	*shared
+	deps     Deps // of the default project
+	log      *slog.Logger
+	table    *project.Table // may be nil
+	database *database
+	wal      *wal.Log[version]
+	service  *cluster.Service
+	revoked  atomic.Uint64 // counts the changes of deps.Revocations
+
 	root    *Service                                  // of the default project
 	present atomic.Pointer[map[mesh.Project]*Service] // copy on write, under mu
 	moved   chan struct{}                             // signals that nodes have come or gone
@@ -37,11 +46,19 @@ type projectSet struct {
 	stopped bool                             // guarded by mu
 }
 
-// newProjectSet returns a set with the service of the default project.
-func newProjectSet(root *tenant) *projectSet {
-	ps := &projectSet{shared: root.shared, moved: make(chan struct{}, 1), ending: map[mesh.Project]<-chan struct{}{}}
-	ps.root = newService(root, ps)
-	ps.kept, ps.pending = ps.readKeptCalls(), ps.openPending()
+// newProjectSet returns a set with the service of the default project, whose pushes go by pusher.
+func newProjectSet(sh *shared, deps Deps, pusher *push.Pusher, log *slog.Logger) *projectSet {
+	ps := &projectSet{
+		shared: sh, deps: deps, log: log, table: deps.Projects,
+		database: newDatabase(sh, deps.Database, newDenyList(sh, deps.Database, log), log),
+		wal:      openWAL(deps.Dir, log),
+		service:  sh.cluster.Service("calls", serviceLimits),
+		moved:    make(chan struct{}, 1),
+		ending:   map[mesh.Project]<-chan struct{}{},
+		kept:     readKeptCalls(deps.Dir, log),
+	}
+	sc := newScope(context.Background(), sh, mesh.DefaultProject, &deps, log)
+	ps.root = newService(ps, sc, deps, ps.service, pusher)
 	ps.present.Store(&map[mesh.Project]*Service{mesh.DefaultProject: ps.root})
 	return ps
 }
@@ -55,7 +72,8 @@ func (s *Service) Of(id mesh.Project) *Service {
 	if of := s.projects.all()[id]; of != nil {
 		return of
 	}
-	if p := s.table.Current().Get(id); p != nil && !p.State.Gone() { // Another watcher of the table may have been told first.
+	// Another watcher of the table may have been told first.
+	if p := s.projects.table.Current().Get(id); p != nil && !p.State.Gone() {
 		s.projects.followProjects()
 	}
 	return s.projects.all()[id]
@@ -71,7 +89,7 @@ func (ps *projectSet) followProjects() {
 	set, next := ps.table.Current(), map[mesh.Project]*Service{}
 	for _, p := range set.All() {
 		of := ps.all()[p.ID]
-		if p.State.Gone() && of != ps.root || of == nil && (ps.root.deps.Of == nil || ps.ending[p.ID] != nil) {
+		if p.State.Gone() && of != ps.root || of == nil && (ps.deps.Of == nil || ps.ending[p.ID] != nil) {
 			continue
 		}
 		if of == nil {
@@ -99,9 +117,7 @@ func (ps *projectSet) followProjects() {
 }
 
 func (ps *projectSet) newProject(id mesh.Project) *Service {
-	deps := ps.root.deps.Of(id)
-	of := newService(newTenant(ps.root.ctx, ps.shared, id, deps, ps.root.log.With("project", id.String())), ps)
-	of.db.database = ps.root.db.database
+	deps := ps.deps.Of(id)
 	// A project may have no API key, and anybody could derive a key for Web Push from an empty secret.
 	secret, spare := deps.Push.Secret, rand.Text()
 	deps.Push.Secret = func() string {
@@ -110,13 +126,8 @@ func (ps *projectSet) newProject(id mesh.Project) *Service {
 		}
 		return spare
 	}
-	of.push.pusher = push.NewForProject(ps.cfg.Push, deps.Push)
-	of.peers.service = ps.root.peers.service.Part(string(id))
-	of.mu.Lock() // Other nodes may already be asking, and wait here until the service is complete.
-	defer of.mu.Unlock()
-	of.recovery.takeLeftovers()
-	of.addMethods()
-	return of
+	sc := newScope(ps.root.ctx, ps.shared, id, &deps, ps.log.With("project", id.String()))
+	return newService(ps, sc, deps, ps.service.Part(string(id)), push.NewForProject(ps.cfg.Push, deps.Push))
 }
 
 // configure takes the state and the settings of the service's project. The caller holds projectSet.mu.
@@ -141,7 +152,7 @@ func (s *Service) putOutLocked() {
 		}
 	}
 	for _, p := range s.users.people {
-		s.delivery.closeInboxesLocked(p, ErrSuspended)
+		s.users.closeInboxesLocked(p, ErrSuspended)
 	}
 }
 
@@ -177,7 +188,7 @@ func (s *Service) DeleteProject(ctx context.Context, id mesh.Project) error {
 			return ctx.Err()
 		}
 	}
-	if err := s.projects.dropPending(ctx, id); err != nil {
+	if err := s.projects.dropFromWAL(ctx, id); err != nil {
 		return err
 	}
 	// A node that has not heard of the database has written nothing to it.
@@ -222,13 +233,7 @@ func (ps *projectSet) shutDown(ctx context.Context) {
 
 // noteChange makes Run deal with a node that has come or gone.
 func (ps *projectSet) noteChange(c cluster.Change) {
-	ps.each(func(of *Service) {
-		of.mu.Lock()
-		defer of.mu.Unlock()
-		if of.follower.changed[c.Node] = time.Now(); !c.Live {
-			delete(of.peers.gathered, c.Node)
-		}
-	})
+	ps.each(func(of *Service) { of.messenger.noteChange(c) })
 	select {
 	case ps.moved <- struct{}{}:
 	default:

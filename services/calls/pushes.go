@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/services/calls/call"
 	"github.com/meridian-sfu/meridian/services/calls/push"
@@ -25,17 +26,28 @@ const (
 
 // pushSender sends push notifications to the devices that do not acknowledge an event.
 type pushSender struct {
-	*tenant
-	delivery *delivery
-	policy   *policy
-	resolver *resolver
-	users    *userTable
+	*scope
+	pushDeps
 
-	pusher      *push.Pusher
 	credentials project.Push         // guarded by projectSet.mu; those that pusher has
 	webPushAt   atomic.Int64         // when a project's key for Web Push was last loaded, in Unix seconds; 0 if never
 	pushes      int                  // guarded by mu; in progress
 	warned      map[string]time.Time // guarded by mu; when a failure of a push service was last logged
+}
+
+type pushDeps struct {
+	db       projectDatabase
+	policy   *policy
+	users    *userTable
+	resolver *resolver
+	delivery *delivery
+
+	pusher *push.Pusher
+	pushed func(mesh.Project) // Deps.Pushed
+}
+
+func newPushSender(sc *scope, deps pushDeps) *pushSender {
+	return &pushSender{scope: sc, pushDeps: deps, warned: map[string]time.Time{}}
 }
 
 // pushJob pushes one event to the devices of one user.
@@ -129,7 +141,7 @@ func (pu *pushSender) startPushLocked(e *entry, i *call.Invitation, job, former 
 	})
 }
 
-// awaitUser returns a user of a call as soon as the user's home or the database answers, or nil if there is none.
+// awaitUser returns a user of a call as soon as the user's primary or the database answers, or nil if there is none.
 func (pu *pushSender) awaitUser(ctx context.Context, e *entry, id string) *user.User {
 	pu.mu.Lock()
 	u := pu.policy.current(e.known[id].user)
@@ -174,8 +186,8 @@ func (pu *pushSender) pushTo(ctx context.Context, e *entry, job *pushJob, d user
 	switch {
 	case err == nil:
 		pu.metrics.pushes.WithLabelValues(d.Push.Service, "sent").Inc()
-		if pu.deps.Pushed != nil && !push.Skips(d.Push, m) {
-			pu.deps.Pushed(pu.project)
+		if pu.pushed != nil && !push.Skips(d.Push, m) {
+			pu.pushed(pu.project)
 		}
 		pu.mu.Lock()
 		pu.delivery.shareReceiptLocked(pushed)

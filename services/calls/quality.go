@@ -26,10 +26,14 @@ const (
 
 // qualityTracker collects the measurements of a call's users, and rates them at its end.
 type qualityTracker struct {
-	*tenant
-	board   *board
-	journal *journal
-	peers   *messenger
+	*scope
+	board     *board
+	messenger *messenger
+	history   *historyWriter
+}
+
+func newQualityTracker(sc *scope, b *board, ms *messenger, hw *historyWriter) *qualityTracker {
+	return &qualityTracker{scope: sc, board: b, messenger: ms, history: hw}
 }
 
 // Sample is what a node has measured of a participant's connection during a few seconds.
@@ -120,7 +124,10 @@ func (qt *qualityTracker) changeStay(who attendee, from, until time.Time, change
 		if from.IsZero() || !i.In() {
 			return
 		}
-		v = stay{ID: mesh.NewID(""), Session: who.session, Round: i.Round, Node: qt.self, Region: string(qt.deps.Region), From: inCall(from)}
+		v = stay{
+			ID: mesh.NewID(""), Session: who.session, Round: i.Round, Node: qt.self, Region: string(qt.region),
+			From: inCall(from),
+		}
 	}
 	v.Until = inCall(time.Now())
 	v.Seq, v.Heard = v.Seq+1, v.Until
@@ -153,14 +160,14 @@ func (s *Service) Report(ctx context.Context, user, id string, q call.Quality) (
 	if c.Of(user).State != call.Accepted || c.AnsweredAt.IsZero() {
 		return q, Invalid(errors.New("the user did not talk in this call"))
 	}
-	q.Call, q.User, q.Region, q.Reported, q.ConnectedMs, q.OutageMs = c.ID, user, string(s.deps.Region), true, 0, 0
+	q.Call, q.User, q.Region, q.Reported, q.ConnectedMs, q.OutageMs = c.ID, user, string(s.region), true, 0, 0
 	q.Score()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e := s.board.calls[c.ID]; e != nil {
 		s.quality.keepLocked(e, measurements{User: user, Report: new(q)}, true)
 	}
-	s.journal.rate(q)
+	s.history.rate(q)
 	for _, o := range stored {
 		if o.User == user {
 			q.ConnectedMs, q.OutageMs = o.ConnectedMs-o.BridgedMs, o.OutageMs+o.BridgedMs
@@ -198,7 +205,7 @@ func (qt *qualityTracker) shareLocked(e *entry, m *meter) {
 	if e.node() == qt.self {
 		to = slices.DeleteFunc(slices.Clone(qt.cluster.Homes(m.Call, 2)), func(node mesh.NodeID) bool { return node == qt.self })
 	}
-	qt.peers.gatherLocked(to[:min(1, len(to))], func(n *notice) { n.Measured = append(n.Measured, m.measurements) })
+	qt.messenger.gatherLocked(to[:min(1, len(to))], func(n *notice) { n.Measured = append(n.Measured, m.measurements) })
 }
 
 // followMetersLocked follows a new record of a call that has measurements.
@@ -240,7 +247,7 @@ func (qt *qualityTracker) rateLocked(m *meter, decides bool) {
 	q, measured := qualityOf(m.Stays)
 	q.Call, q.User = m.Call, m.User
 	if measured && (decides || slices.ContainsFunc(m.Stays, func(v stay) bool { return v.Node == qt.self })) {
-		qt.journal.rate(q)
+		qt.history.rate(q)
 	}
 	if decides && m.Report != nil && !m.reportCounted {
 		m.reportCounted = true

@@ -7,8 +7,9 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// This file keeps an event from reaching a device twice. A user's homes have the acknowledgements for a device that connects again. The node of a
-// call has the receipts of the users whom it pushes to, and passes them on for its successor. Without its receipt, an event may be repeated.
+// This file keeps an event from reaching a device twice. A user's shard nodes have the acknowledgements for a device
+// that connects again. The node of a call has the receipts of the users whom it pushes to, and passes them on for its
+// successor. Without its receipt, an event may be repeated.
 
 const maxReceipts = 4096 // of a call
 
@@ -41,15 +42,15 @@ func (dv *delivery) shareReceiptLocked(r receipt) {
 	n := &notice{Receipts: []receipt{r}}
 	dv.takeReceiptLocked(r)
 	if p := dv.users.people[r.User]; p != nil && !r.Pushed {
-		dv.gatherReceiptLocked(p.homes, r)
+		dv.gatherReceiptLocked(p.shard, r)
 		if e := dv.callOfLocked(r); e != nil && (p.user == nil || hasAddress(p.user)) {
-			dv.peers.sendLocked(e.node(), n)
+			dv.messenger.sendLocked(e.node(), n)
 		}
 	}
 }
 
 func (dv *delivery) gatherReceiptLocked(nodes []mesh.NodeID, r receipt) {
-	dv.peers.gatherLocked(nodes, func(n *notice) { n.Receipts = append(n.Receipts, r) })
+	dv.messenger.gatherLocked(nodes, func(n *notice) { n.Receipts = append(n.Receipts, r) })
 }
 
 func (dv *delivery) takeReceiptLocked(r receipt) {
@@ -66,7 +67,7 @@ func (dv *delivery) takeReceiptLocked(r receipt) {
 	holders := dv.replicas.records.Holders(e.record.ID)
 	if r.Pushed { // A successor that lacked it would not end the ring on the device. It goes again below, because it may overtake its call.
 		for _, node := range holders {
-			dv.peers.sendLocked(node, &notice{Receipts: []receipt{r}})
+			dv.messenger.sendLocked(node, &notice{Receipts: []receipt{r}})
 		}
 	}
 	dv.gatherReceiptLocked(holders, r)

@@ -9,36 +9,49 @@ import (
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls/call"
-	"github.com/meridian-sfu/meridian/services/calls/store"
+	"github.com/meridian-sfu/meridian/services/calls/internal/wal"
 )
 
-// This file makes calls replicated records. A call's node is its writer. The home of its ID has the copy and is the successor. Its readers are the
-// homes of its users and the nodes of their devices. A node with a participant of its room follows it.
+// This file makes calls replicated records. A call's node is its writer. The primary of its ID has the copy and is the
+// successor. Its readers are the shard nodes of its users and the nodes of their devices. A node with a participant of
+// its room follows it.
 
 const (
 	maxDeviceNodes = 1024
 	maxChecks      = 256 // limits the calls that are compared with the database, or searched for in the background, at once
 )
 
-// replicator keeps the board in step with the other nodes, and passes each new version of a call to the other parts.
+// replicator keeps the copies of calls in step: on the board, on other nodes, and in the WAL.
 type replicator struct {
-	*tenant
-	board    *board
-	decider  *decider
-	delivery *delivery
-	follower *follower
-	journal  *journal
-	limits   *rateLimits
-	peers    *messenger
-	presence *presenceHub
-	push     *pushSender
-	quality  *qualityTracker
-	recovery *recovery
-	rooms    *roomReconciler
-	users    *userTable
-	webhooks *webhookOutbox
+	*scope
+	wal       *wal.Log[version] // the calls of all projects whose end is not stored yet
+	board     *board
+	messenger *messenger
+	observer  callObserver
 
-	records *cluster.Records[version] // guarded by mu
+	records   *cluster.Records[version] // guarded by mu
+	leftovers map[string]leftover       // guarded by mu; by the ID of the call
+}
+
+// callObserver is told what happens to the calls on the board. It breaks a cycle: the parts that follow a call
+// also change it, by the replicator.
+type callObserver interface {
+	// callChangedLocked takes e.version, whose record the board may not have yet. first is set for a new call.
+	callChangedLocked(e *entry, first bool)
+	// callDroppedLocked takes a call that has left the board.
+	callDroppedLocked(e *entry)
+	// callOrphanedLocked takes, again and again, a call whose node is gone and whose successor this node is.
+	callOrphanedLocked(v *version)
+}
+
+func newReplicator(sc *scope, log *wal.Log[version], b *board, ms *messenger, o callObserver) *replicator {
+	rp := &replicator{scope: sc, wal: log, board: b, messenger: ms, observer: o, leftovers: leftoversOf(log, sc.project)}
+	rp.records = cluster.NewRecords(ms.service, "calls", cluster.RecordsConfig[version]{
+		Lock: &sc.mu, Copies: 1, PerPeer: maxCalls,
+		Head: rp.head, Replaces: (*version).replaces, Readers: rp.readers,
+		Changed: rp.changedLocked, Inherit: o.callOrphanedLocked,
+	})
+	return rp
 }
 
 // version is a call as nodes exchange it.
@@ -74,16 +87,9 @@ func sameCall(a, b *call.Record) bool { return a.Revision() == b.Revision() && a
 
 func (v *version) valid() bool { return v != nil && v.ID != "" && len(v.Invitations) >= 1 }
 
-func (rp *replicator) recordsConfig() cluster.RecordsConfig[version] {
-	return cluster.RecordsConfig[version]{
-		Lock: &rp.mu, Copies: 1, PerPeer: maxCalls,
-		Head: rp.head, Replaces: (*version).replaces, Readers: rp.readers, Changed: rp.changedLocked, Inherit: rp.inheritLocked,
-	}
-}
-
 // head describes a version to the cluster. A call that has ended needs a successor until the events of its milestones are safe.
 func (rp *replicator) head(v *version) (cluster.Head, bool) {
-	final := v.State == call.Ended && (!rp.deps.sendsWebhooks() || allSafe(&v.Call, v.Safe))
+	final := v.State == call.Ended && (!rp.sendsWebhooks() || allSafe(&v.Call, v.Safe))
 	return cluster.Head{Key: v.ID, Place: v.ID, Writer: mesh.NodeID(v.Node), Epoch: uint64(v.Epoch), Version: uint64(v.Version), Final: final}, v.valid()
 }
 
@@ -91,19 +97,19 @@ func (rp *replicator) readers(v *version) []mesh.NodeID {
 	return append(rp.copiesOf(&v.Call), v.Nodes[:min(len(v.Nodes), maxDeviceNodes)]...)
 }
 
-// copiesOf returns the other nodes that have a call before its start is acknowledged: the homes of its users and of its ID. They are at least two
-// in a mesh that can lose two nodes.
+// copiesOf returns the other nodes that have a call before its start is acknowledged: the shard nodes of its users and
+// of its ID. They are at least two in a mesh that can lose two nodes.
 func (rp *replicator) copiesOf(c *call.Call) []mesh.NodeID {
 	nodes := []mesh.NodeID{rp.self}
 	for n := range c.Invitations {
 		if id := c.Invitations[n].User; id != "" {
-			nodes = withAll(nodes, []mesh.NodeID{rp.home(id)})
+			nodes = withAll(nodes, []mesh.NodeID{rp.primaryOf(id)})
 		}
 	}
 	const largeMesh = 5
-	homes := rp.cluster.Homes(c.ID, largeMesh)
-	large := len(homes) == largeMesh
-	for rank, node := range slices.DeleteFunc(homes, func(node mesh.NodeID) bool { return node == rp.self }) {
+	shard := rp.cluster.Homes(c.ID, largeMesh)
+	large := len(shard) == largeMesh
+	for rank, node := range slices.DeleteFunc(shard, func(node mesh.NodeID) bool { return node == rp.self }) {
 		if rank == 0 || large && len(nodes) < 3 {
 			nodes = withAll(nodes, []mesh.NodeID{node})
 		}
@@ -111,34 +117,19 @@ func (rp *replicator) copiesOf(c *call.Call) []mesh.NodeID {
 	return nodes[1:]
 }
 
-// changedLocked does all that follows on this node from a new version, or from the withdrawal of a call.
+// changedLocked takes a new version, or the withdrawal of a call.
 func (rp *replicator) changedLocked(_ mesh.NodeID, v, old *version) {
 	if v == nil {
 		rp.dropLocked(rp.board.calls[old.ID])
 		return
 	}
-	if old != nil && (old.Node != v.Node || old.Epoch != v.Epoch) && rp.recovery.reconcileLocked(&old.Record, v) {
+	if old != nil && (old.Node != v.Node || old.Epoch != v.Epoch) && rp.reconcileLocked(&old.Record, v) {
 		return
 	}
 	e := rp.board.entry(v.ID)
 	e.version, e.safe = v, withAll(e.safe, knownMilestones(&v.Call, v.Safe))
-	rp.recovery.logLocked(v.ID)
-	if e.record == nil || !sameCall(&v.Record, e.record) {
-		rp.applyLocked(e, &v.Record, rp.clock.Now())
-	}
-	if old == nil { // The first version may have come by way of a third node.
-		if other := rp.board.opposite(e.record); other != nil {
-			rp.records.Reply(e.node(), other.record.ID)
-		}
-	}
-	if v.Stored || e.record.Outcome == call.Merged {
-		rp.noteStoredLocked(v.ID)
-	}
-	for n := range v.Invitations {
-		if p := rp.users.people[v.Invitations[n].User]; p != nil {
-			rp.users.reviewCallLocked(p, e)
-		}
-	}
+	rp.logLocked(v.ID)
+	rp.observer.callChangedLocked(e, old == nil)
 }
 
 // takeLocked keeps a version from an answer, and follows the call. v may be nil.
@@ -154,7 +145,7 @@ func (rp *replicator) amendLocked(e *entry, change func(*version)) {
 	change(&v)
 	e.version = &v
 	rp.records.Amend(&v)
-	rp.recovery.logLocked(v.ID)
+	rp.logLocked(v.ID)
 }
 
 // noteStoredLocked notes that an ended call is in the database, or need not be.
@@ -162,17 +153,6 @@ func (rp *replicator) noteStoredLocked(id string) {
 	if e := rp.board.unstored[id]; e != nil {
 		rp.board.markStored(e, rp.clock.Now())
 		rp.amendLocked(e, func(v *version) { v.Stored = true })
-	}
-}
-
-// publishLocked announces a record that this node has decided.
-func (rp *replicator) publishLocked(e *entry, r *call.Record) {
-	old := e.record
-	rp.records.Put(&version{*r, e.notesFor(r)})
-	rp.metrics.count(r, old)
-	rp.webhooks.queueMilestonesLocked(e)
-	if old != nil && old.State != call.Ended {
-		rp.rooms.arrangeRoomLocked(e, old)
 	}
 }
 
@@ -217,39 +197,6 @@ func withAll[T comparable](list, more []T) []T {
 	return list
 }
 
-// inheritLocked takes over a call whose node is gone.
-//
-// A node that returns from a long split may have calls that have ended since, and that all others have forgotten. Only the database knows of their
-// end, so it is asked first about a call that is old enough.
-func (rp *replicator) inheritLocked(v *version) {
-	switch e := rp.board.calls[v.ID]; {
-	case rp.ctx.Err() != nil:
-	case v.State == call.Ended:
-		rp.publishLocked(e, &call.Record{Call: e.record.Call, Node: string(rp.self), Epoch: v.Epoch + 1})
-	case rp.clock.Now().Sub(v.ChangedAt) <= keepEnded:
-		rp.decider.changeLocked(e, func(c *changing) { c.Expire(e.guests(), rp.clock.Now()) })
-	default:
-		rp.checkLocked(v.ID, func(ctx context.Context) { rp.inheritUnlessEnded(ctx, e, v) })
-	}
-}
-
-func (rp *replicator) inheritUnlessEnded(ctx context.Context, e *entry, v *version) {
-	found, err := rp.db.try(ctx, &store.Request{Calls: &store.Query{ID: v.ID}})
-	rp.mu.Lock()
-	defer rp.mu.Unlock()
-	switch {
-	case rp.records.Get(v.ID) != v || rp.ctx.Err() != nil:
-	case err == nil && len(found.Calls) > 0 && found.Calls[0].State == call.Ended && found.Calls[0].Replaces(&v.Record):
-		end := &version{found.Calls[0], notes{Nodes: v.Nodes, Stored: true}}
-		for _, m := range end.Milestones() {
-			end.Safe = append(end.Safe, m.Name)
-		}
-		rp.records.Put(end)
-	case rp.records.Decider(v) == rp.self:
-		rp.decider.changeLocked(e, func(c *changing) { c.Expire(e.guests(), rp.clock.Now()) })
-	}
-}
-
 // handOver gives each leftover, and each call whose end is not stored, to two nodes that stay. In a scale-in, all nodes that hold a call may
 // stop together.
 func (rp *replicator) handOver() {
@@ -275,14 +222,6 @@ func (rp *replicator) staying() (staying []mesh.NodeID) {
 	return staying
 }
 
-func (rp *replicator) copyLeftoversLocked(staying []mesh.NodeID) {
-	for id, l := range rp.recovery.leftovers {
-		for _, node := range cluster.HomesAmong(staying, id, 2) {
-			rp.peers.sendLocked(node, &notice{Leftover: l.version})
-		}
-	}
-}
-
 // awaitHolders waits until all nodes that get a call have what this one has decided.
 func (rp *replicator) awaitHolders(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
@@ -293,12 +232,12 @@ func (rp *replicator) awaitHolders(ctx context.Context, id string) {
 	rp.records.Await(ctx, holders)
 }
 
-// follow keeps calls that the home of a user has named.
+// follow keeps calls that the primary of a user has named.
 func (rp *replicator) follow(user string, calls ...*version) {
 	rp.mu.Lock()
 	defer rp.mu.Unlock()
 	for _, v := range calls {
-		rp.takeLocked(rp.home(user), v)
+		rp.takeLocked(rp.primaryOf(user), v)
 	}
 }
 
@@ -327,41 +266,21 @@ func (rp *replicator) forgetCallsLocked(now time.Time) {
 func (rp *replicator) dropLocked(e *entry) {
 	rp.board.remove(e)
 	rp.records.Forget(e.record.ID)
-	rp.recovery.logLocked(e.record.ID)
-	rp.journal.calls.Delete(e.record.ID)
-	if e.record.State == call.Ended {
-		return
-	}
-	for n := range e.record.Invitations {
-		if p := rp.users.people[e.record.Invitations[n].User]; p != nil {
-			rp.presence.showPresenceLocked(p)
-		}
-	}
+	rp.logLocked(e.record.ID)
+	rp.observer.callDroppedLocked(e)
 }
 
-// applyLocked makes r the record of its call, and tells the devices on this node.
-func (rp *replicator) applyLocked(e *entry, r *call.Record, now time.Time) {
-	old := rp.board.put(e, r)
-	for n := range r.Invitations {
-		i := &r.Invitations[n]
-		var was *call.Invitation
-		if old != nil {
-			was = old.Of(i.User)
-		}
-		if i.User != "" && i.By != "" && (was == nil || was.Round != i.Round) && now.Sub(i.RangAt) < time.Minute {
-			rp.limits.rings.Take(i.By, 1, time.Now())
-		}
-		if p := rp.users.people[i.User]; p != nil {
-			rp.delivery.deliverLocked(p, e, old)
-		}
+// reconcileLocked announces a further version of a call if the one that has won lacks an answer or an end that was
+// acknowledged. That happens when two nodes have decided the call, as in a partition. It reports whether it has.
+func (rp *replicator) reconcileLocked(lost *call.Record, won *version) bool {
+	c, changed := call.Reconcile(&lost.Call, &won.Call)
+	if changed {
+		rp.overruleLocked(&c, max(lost.Epoch, won.Epoch), notes{Nodes: won.Nodes, Safe: won.Safe})
 	}
-	if len(e.measured) > 0 {
-		rp.quality.followMetersLocked(e, old)
-	}
-	if e.node() == rp.self {
-		if rp.journal.add(r.ID); rp.deps.sendsWebhooks() {
-			rp.board.unsure[r.ID] = e
-		}
-	}
-	rp.push.pushLocked(e)
+	return changed
+}
+
+// overruleLocked makes this node decide a call, under the epoch after the given one.
+func (rp *replicator) overruleLocked(c *call.Call, epoch uint32, n notes) {
+	rp.records.Put(&version{call.Record{Call: *c, Node: string(rp.self), Epoch: epoch + 1}, n})
 }

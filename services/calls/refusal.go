@@ -31,7 +31,6 @@ var (
 	errNoQuorum    = &Refusal{http.StatusServiceUnavailable, "unavailable", "the request is not confirmed, because the mesh has no quorum or the database takes no writes", "send the request again; 'meridian status' says what is wrong"}
 	errUnlogged    = &Refusal{http.StatusServiceUnavailable, "unavailable", "no node could write the call to its disk", "try again later; a full disk is the usual cause, and the node's log names it"}
 	errIsolated    = &Refusal{http.StatusServiceUnavailable, "unavailable", "this node reaches no other node of its mesh", "send the request again, to another node"}
-	errNoHome      = &Refusal{http.StatusServiceUnavailable, "unavailable", "the nodes that know the devices of a user do not answer", "send the request again"}
 	errInCall      = &Refusal{http.StatusConflict, "in_call", "the user is in a call", "hang up first: POST /v1/calls/{id}/leave"}
 	errSignedOut   = &Refusal{http.StatusForbidden, "signed_out", ErrSignedOut.Error(), "sign the user in again"}
 	errManyInboxes = &Refusal{http.StatusTooManyRequests, "too_many", fmt.Sprintf("the user has %d inboxes open on this node", maxInboxes), "close one"}

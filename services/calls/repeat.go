@@ -13,8 +13,9 @@ import (
 	"github.com/meridian-sfu/meridian/services/calls/store"
 )
 
-// This file makes requests with an idempotency key safe to repeat. A call remembers the requests that changed it, so the user's home finds them, and
-// later the database. Of two nodes that get the same start at once, the home gives one the right to create the call.
+// This file makes requests with an idempotency key safe to repeat. A call remembers the requests that changed it, so
+// the user's primary finds them, and later the database. Of two nodes that get the same start at once, the primary
+// gives one the right to create the call.
 
 const (
 	keepKeys     = day
@@ -27,12 +28,17 @@ var errInProgress = &Refusal{http.StatusConflict, "in_progress", "another node i
 
 // deduplicator recognises requests by their idempotency keys.
 type deduplicator struct {
-	*tenant
-	board    *board
-	peers    *messenger
-	replicas *replicator
+	*scope
+	db        projectDatabase
+	board     *board
+	messenger *messenger
+	replicas  *replicator
 
 	reserved map[string]reservation // guarded by mu; by the key of a call.RequestID
+}
+
+func newDeduplicator(sc *scope, db projectDatabase, b *board, ms *messenger, rp *replicator) *deduplicator {
+	return &deduplicator{scope: sc, db: db, board: b, messenger: ms, replicas: rp, reserved: map[string]reservation{}}
 }
 
 // reservation is the right of one node to start the call of a key, or that of one call to stay when another crosses it.
@@ -41,7 +47,7 @@ type reservation struct {
 	until  time.Time
 }
 
-// repeat asks the home of a user for the call that a request has changed.
+// repeat asks the primary of a user for the call that a request has changed.
 type repeat struct {
 	User    string         `json:"user"`
 	Request call.RequestID `json:"request"`
@@ -93,7 +99,7 @@ func (dd *deduplicator) executedLocked(user string, id call.RequestID) (*call.Re
 }
 
 // executed returns the call in the memory of the mesh that a request has changed. If there is none, taken says whether another node has reserved the
-// request. A home that does not answer stops nothing.
+// request. A shard node that does not answer stops nothing.
 func (dd *deduplicator) executed(ctx context.Context, q repeat) (r *call.Record, taken bool, err error) {
 	dd.mu.Lock()
 	r, err = dd.executedLocked(q.User, q.Request)
@@ -103,7 +109,7 @@ func (dd *deduplicator) executed(ctx context.Context, q repeat) (r *call.Record,
 	}
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	switch a, lost := dd.peers.ask(ctx, dd.home(q.User), &request{Repeat: &q}); {
+	switch a, lost := dd.messenger.ask(ctx, dd.primaryOf(q.User), &request{Repeat: &q}); {
 	case lost != nil:
 		return nil, false, nil // The call itself still recognises a request that has changed it.
 	case a.Decision.Refusal != nil:
@@ -115,7 +121,7 @@ func (dd *deduplicator) executed(ctx context.Context, q repeat) (r *call.Record,
 	}
 }
 
-func (dd *deduplicator) answerRepeat(peer mesh.NodeID, q *repeat) (d decision, taken bool) {
+func (dd *deduplicator) answerRepeat(from mesh.NodeID, q *repeat) (d decision, taken bool) {
 	dd.mu.Lock()
 	defer dd.mu.Unlock()
 	key := q.Request.Key()
@@ -124,10 +130,10 @@ func (dd *deduplicator) answerRepeat(peer mesh.NodeID, q *repeat) (d decision, t
 		d.Refusal = refusalOf(err)
 	case r != nil:
 		d.Record = &version{Record: *r}
-	case dd.reserved[key].holder != string(peer) && time.Now().Before(dd.reserved[key].until):
+	case dd.reserved[key].holder != string(from) && time.Now().Before(dd.reserved[key].until):
 		taken = true
 	case q.Reserve:
-		dd.reserveLocked(key, string(peer))
+		dd.reserveLocked(key, string(from))
 	}
 	return d, taken
 }

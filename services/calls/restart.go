@@ -4,6 +4,7 @@ import (
 	"encoding/json/v2"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,7 +39,7 @@ type keptCall struct {
 	Measured []measurements `json:"measured,omitempty"`
 }
 
-func (ps *projectSet) restartPath() string { return filepath.Join(ps.root.deps.Dir, restartFile) }
+func restartPath(dir string) string { return filepath.Join(dir, restartFile) }
 
 // keepForRestart writes the calls that have not ended, if this node is the whole mesh. It is called after the service has stopped. A node without
 // a quorum may only be cut off from the others.
@@ -60,13 +61,13 @@ func (ps *projectSet) keepForRestart() {
 	}
 	text, err := json.Marshal(kept)
 	if err == nil {
-		err = os.MkdirAll(ps.root.deps.Dir, 0o700)
+		err = os.MkdirAll(ps.deps.Dir, 0o700)
 	}
 	if err == nil {
-		err = os.WriteFile(ps.restartPath(), text, 0o600)
+		err = os.WriteFile(restartPath(ps.deps.Dir), text, 0o600)
 	}
 	if err != nil {
-		ps.root.log.Warn("calls not saved for a restart, so they end", "calls", count, "err", err)
+		ps.log.Warn("calls not saved for a restart, so they end", "calls", count, "err", err)
 	}
 }
 
@@ -83,13 +84,13 @@ func (rc *recovery) callsToKeep() (list []keptCall) {
 	return list
 }
 
-func (ps *projectSet) readKeptCalls() (kept keptCalls) {
-	text, err := os.ReadFile(ps.restartPath())
+func readKeptCalls(dir string, log *slog.Logger) (kept keptCalls) {
+	text, err := os.ReadFile(restartPath(dir))
 	if err == nil {
 		err = json.Unmarshal(text, &kept)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		ps.root.log.Warn("calls from before the restart not read, so they have ended", "err", err)
+		log.Warn("calls from before the restart not read, so they have ended", "err", err)
 	}
 	if err != nil {
 		return keptCalls{}
@@ -122,7 +123,7 @@ func (rc *recovery) takeKeptCalls(kept *keptCalls) {
 
 // removeKeptCalls removes the file, which the first change of a call would outdate.
 func (ps *projectSet) removeKeptCalls() {
-	if err := os.Remove(ps.restartPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		ps.root.log.Warn("calls from before the restart not removed from the disk", "err", err)
+	if err := os.Remove(restartPath(ps.deps.Dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		ps.log.Warn("calls from before the restart not removed from the disk", "err", err)
 	}
 }

@@ -15,14 +15,13 @@ import (
 
 const maxReloads = 20 * usersAtOnce // users in each sweep
 
-// policy enforces blocks and other restrictions of users, and who may be in the room of a call.
+// policy reads the restrictions of users from their settings or the deny list, and writes them to that list.
 type policy struct {
-	*tenant
-	board    *board
-	presence *presenceHub
-	resolver *resolver
-	users    *userTable
+	*scope
+	db projectDatabase
 }
+
+func newPolicy(sc *scope, db projectDatabase) *policy { return &policy{scope: sc, db: db} }
 
 // restricts reports whether an update takes a right away. Most are told by the request alone, so that one which is repeated after a failure counts too.
 func restricts(up *store.Update, out *store.Response) bool {
@@ -138,21 +137,21 @@ func (po *policy) undisturbed(st *userState) bool {
 }
 
 // reviewSettingsLocked drops the settings that have become outdated, and reads those of users who are still needed again.
-func (po *policy) reviewSettingsLocked() {
-	list, origin := po.db.deny.view(), po.db.Placement().Origin()
+func (rs *resolver) reviewSettingsLocked() {
+	list, origin := rs.db.deny.view(), rs.db.Placement().Origin()
 	var reload []*userState
-	for _, p := range po.users.people {
+	for _, p := range rs.users.people {
 		e := list.entry(p.key)
 		for i := len(p.inboxes) - 1; i >= 0; i-- {
 			if in := p.inboxes[i]; in.openedAt.UnixMilli() < e.Erased {
-				in.closeLocked(ErrErased)
+				rs.users.closeInboxLocked(in, ErrErased)
 			} else if (p.user == nil || outdated(p.user, e, origin)) && in.mayBeSignedOut(e) {
-				in.closeLocked(errNoDatabase)
+				rs.users.closeInboxLocked(in, errNoDatabase)
 			}
 		}
 		if p.user != nil && outdated(p.user, e, origin) {
 			p.user, p.reload = nil, true
-			po.presence.showPresenceLocked(p)
+			rs.users.showPresenceLocked(p)
 		}
 		if p.reload = p.reload && p.user == nil; p.reload && p.needed() && len(reload) < maxReloads {
 			reload = append(reload, &userState{ID: p.id})
@@ -161,12 +160,12 @@ func (po *policy) reviewSettingsLocked() {
 	if len(reload) == 0 {
 		return
 	}
-	po.checkLocked("settings", func(ctx context.Context) {
-		po.resolver.load(ctx, reload...)
-		po.mu.Lock()
-		defer po.mu.Unlock()
+	rs.checkLocked("settings", func(ctx context.Context) {
+		rs.load(ctx, reload...)
+		rs.mu.Lock()
+		defer rs.mu.Unlock()
 		for _, st := range reload {
-			if p := po.users.people[st.ID]; p != nil && st.absent {
+			if p := rs.users.people[st.ID]; p != nil && st.absent {
 				p.reload = false
 			}
 		}
@@ -174,7 +173,7 @@ func (po *policy) reviewSettingsLocked() {
 }
 
 // mayBeSignedOut judges by the deny list alone, which does not say whether the device has signed in again.
-func (in *Inbox) mayBeSignedOut(e denylist.Entry) bool {
+func (in *inboxState) mayBeSignedOut(e denylist.Entry) bool {
 	return !in.who.Backend && in.who.SignIn == "" && e.SignsOut(in.person.key, in.device)
 }
 

@@ -27,16 +27,25 @@ const (
 	rejoinWithin = 10 * time.Second // after the client has said that it leaves, as it also does before it connects anew, or reloads its page
 )
 
-// roomReconciler keeps the calls that this node decides in line with their rooms.
+// roomReconciler looks into the rooms of the calls that this node decides, and keeps both in line.
 type roomReconciler struct {
-	*tenant
-	board    *board
-	decider  *decider
-	peers    *messenger
-	recovery *recovery
-	replicas *replicator
+	*scope
+	roomDeps
 
 	looks int // guarded by mu; into rooms, in progress
+}
+
+type roomDeps struct {
+	sfu       Rooms
+	db        projectDatabase
+	board     *board
+	messenger *messenger
+	replicas  *replicator
+	decider   *decider
+}
+
+func newRoomReconciler(sc *scope, deps roomDeps) *roomReconciler {
+	return &roomReconciler{scope: sc, roomDeps: deps}
 }
 
 // roomWatch is what the node of a call has seen in its room.
@@ -126,12 +135,13 @@ func (s *Service) RoomChanged(room, identity string, came, hungUp bool) {
 	}
 }
 
-// passRoomNewsLocked takes news of a room, or passes it towards the node of its call. The owner of a room may not know the call, but its home does.
+// passRoomNewsLocked takes news of a room, or passes it towards the node of its call. The owner of a room may not know
+// the call, but its primary does.
 func (rr *roomReconciler) passRoomNewsLocked(n *roomNews) {
 	pass := func(to mesh.NodeID) {
 		if next := *n; n.Hops < 2 {
 			next.Hops++
-			rr.peers.sendLocked(to, &notice{Room: &next})
+			rr.messenger.sendLocked(to, &notice{Room: &next})
 		}
 	}
 	switch e := rr.board.calls[n.Call]; {
@@ -139,7 +149,7 @@ func (rr *roomReconciler) passRoomNewsLocked(n *roomNews) {
 		pass(rr.cluster.Homes(n.Call, 1)[0])
 	case e.record.State == call.Ended:
 		if room := e.record.Room; n.Came {
-			rr.inRoomLocked(func(ctx context.Context) { rr.deps.Rooms.End(ctx, room) })
+			rr.inRoomLocked(func(ctx context.Context) { rr.sfu.End(ctx, room) })
 		}
 	case e.node() != rr.self:
 		pass(e.node())
@@ -164,42 +174,6 @@ func (rr *roomReconciler) passRoomNewsLocked(n *roomNews) {
 	}
 }
 
-func (rr *roomReconciler) inRoomLocked(f func(context.Context)) {
-	rr.spawnLocked(func() {
-		ctx, cancel := context.WithTimeout(rr.ctx, roomTimeout)
-		defer cancel()
-		f(ctx)
-	})
-}
-
-// arrangeRoomLocked follows a change that this node has decided.
-func (rr *roomReconciler) arrangeRoomLocked(e *entry, old *call.Record) {
-	r := e.record
-	if r.State == call.Ended {
-		// To end an unknown room, all nodes have to be asked. If it opens after all, the news of its first participant ends it.
-		if e.room != nil || r.Epoch > 0 || rr.deps.RoomKnown == nil || rr.deps.RoomKnown(r.Room) {
-			rr.inRoomLocked(func(ctx context.Context) { rr.deps.Rooms.End(ctx, r.Room) })
-		}
-		return
-	}
-	for _, i := range r.Invitations {
-		was := old.Of(i.User)
-		came := i.In() && was != nil && !was.In()
-		if came {
-			delete(e.watch().users, i.User)
-		}
-		if was != nil && was.Identity != i.Identity {
-			delete(e.watch().users, was.Identity)
-		}
-		keyed := i.In() && old.AwaitsKey() && !r.AwaitsKey() && rr.clock.Now().Before(i.DecidedAt.Add(keyWait))
-		if (came || keyed) && i.Identity != i.User {
-			rr.admitDeviceLocked(e, &i, old.HasEarlyKey(i.User, i.PublicKey))
-		}
-	}
-	rr.expelRemovedLocked(r, old)
-	e.watch().next = rr.clock.Now().Add(tickInterval) // removes the other devices, after the one that accepted was served
-}
-
 // lookIfDueLocked looks into the room of a call that this node decides. A call that rings is looked into only after news of its room.
 func (rr *roomReconciler) lookIfDueLocked(e *entry, now time.Time) {
 	if e.room == nil && e.record.State == call.Ringing {
@@ -212,7 +186,7 @@ func (rr *roomReconciler) lookIfDueLocked(e *entry, now time.Time) {
 	w.looking, w.next = true, now.Add(lookInterval)
 	rr.looks++
 	rr.inRoomLocked(func(ctx context.Context) {
-		present, err := rr.deps.Rooms.Participants(ctx, asked.Room)
+		present, err := rr.sfu.Participants(ctx, asked.Room)
 		rr.mu.Lock()
 		defer rr.mu.Unlock()
 		w.looking = false
@@ -236,9 +210,9 @@ func (rr *roomReconciler) enforceLocked(e *entry, present []Participant) {
 				e.room.hadGuest = e.room.hadGuest || !p.Connecting
 			}
 		case r.Allows(call.Bearer{Identity: p.Identity, User: p.User, Waiting: p.Waiting}, token.Join) != nil:
-			rr.inRoomLocked(func(ctx context.Context) { rr.deps.Rooms.Remove(ctx, r.Room, p.Identity) })
+			rr.inRoomLocked(func(ctx context.Context) { rr.sfu.Remove(ctx, r.Room, p.Identity) })
 		case p.Waiting && i.In():
-			rr.admitDeviceLocked(e, i, false)
+			rr.decider.admitDeviceLocked(e, i, false)
 		}
 	}
 	e.room.guests = guests
@@ -294,9 +268,9 @@ func (a attendance) gracePeriod() (time.Duration, call.Cause) {
 // closeRooms ends the rooms of this node whose calls are over, until the service stops. The node of a call does that at once, but only once, and it
 // or the room's owner may fail just then.
 func (ps *projectSet) closeRooms() {
-	for ps.root.deps.OwnedRooms != nil && wait.For(ps.root.ctx, closeInterval) {
+	for ps.deps.OwnedRooms != nil && wait.For(ps.root.ctx, closeInterval) {
 		var checks []func()
-		for _, room := range ps.root.deps.OwnedRooms() {
+		for _, room := range ps.deps.OwnedRooms() {
 			if id, ok := callOf(room.Local()); ok {
 				checks = append(checks, func() {
 					ctx, cancel := context.WithTimeout(ps.root.ctx, findTimeout+roomTimeout)
@@ -317,7 +291,7 @@ func (ps *projectSet) closeRooms() {
 func (rr *roomReconciler) outlivesCall(ctx context.Context, room, id string) bool {
 	sure := rr.replicas.find(ctx, id, true)
 	rr.mu.Lock()
-	known, live, left := rr.board.calls[id] != nil, rr.board.live[id] != nil, rr.recovery.leftovers[id].version
+	known, live, left := rr.board.calls[id] != nil, rr.board.live[id] != nil, rr.replicas.leftovers[id].version
 	rr.mu.Unlock()
 	if known {
 		return !live
@@ -333,17 +307,8 @@ func (rr *roomReconciler) outlivesCall(ctx context.Context, room, id string) boo
 	if last == nil || last.State == call.Ended {
 		return last != nil
 	}
-	present, err := rr.deps.Rooms.Participants(ctx, room)
+	present, err := rr.sfu.Participants(ctx, room)
 	return err == nil && len(present) == 0 && sure && rr.cluster.Quorum()
-}
-
-// expelRemovedLocked puts those out of the room whom a change has removed. Their own nodes do so too, within a second.
-func (rr *roomReconciler) expelRemovedLocked(r, old *call.Record) {
-	for n := range r.Invitations {
-		if i := &r.Invitations[n]; i.Removed && slices.ContainsFunc(old.Invitations, func(was call.Invitation) bool { return was.User == i.User && was.In() }) {
-			rr.inRoomLocked(func(ctx context.Context) { rr.deps.Rooms.Remove(ctx, r.Room, i.Identity) })
-		}
-	}
 }
 
 // noteOutsidersLocked tells the devices of a call what is in its room without an invitation.
@@ -359,17 +324,4 @@ func (rr *roomReconciler) noteOutsidersLocked(e *entry, present []Participant) {
 	if rr.clock.Now().Before(e.room.unsureUntil) {
 		e.room.next = time.Time{}
 	}
-}
-
-// admitDeviceLocked lets in a device that has connected while it rang, and has answered. In an encrypted call it waits for the device's key: a keyframe
-// that comes before the key is lost, and the picture then takes much longer. early says that the device has an early key.
-func (rr *roomReconciler) admitDeviceLocked(e *entry, i *call.Invitation, early bool) {
-	room, identity := e.record.Room, i.Identity
-	if until := i.DecidedAt.Add(keyWait); !early && e.record.AwaitsKey() && rr.clock.Now().Before(until) {
-		if w := e.watch(); until.Before(w.next) {
-			w.next = until
-		}
-		return
-	}
-	rr.inRoomLocked(func(ctx context.Context) { rr.deps.Rooms.Admit(ctx, room, identity) })
 }

@@ -7,8 +7,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/cluster"
-	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls/push"
 	"github.com/meridian-sfu/meridian/services/calls/user"
 	"github.com/meridian-sfu/meridian/tenant/project"
@@ -21,37 +19,31 @@ const (
 
 // Service is this node's part in all calls of one project. It is safe for concurrent use.
 type Service struct {
-	*tenant
-	projects *projectSet
-	peers    messenger
+	*scope
+	deps     Deps
+	db       projectDatabase
+	projects *projectSet   // has this service, and those of the other projects
+	built    chan struct{} // closed when all parts exist
 
-	// Calls.
-	board    board
-	replicas replicator
-	decider  decider
-	dialer   dialer
-	repeats  deduplicator
-	meetings lobby
-	rooms    roomReconciler
-	quality  qualityTracker
-
-	// Users.
-	users    userTable
-	follower follower
-	resolver resolver
-	presence presenceHub
-	policy   policy
-	limits   rateLimits
-	eraser   eraser
-
-	// Events.
-	delivery delivery
-	push     pushSender
-	webhooks webhookOutbox
-
-	// Storage.
-	journal  journal
-	recovery recovery
+	// The parts, in the order in which they are built. Each uses only those before it.
+	board     *board
+	limits    *rateLimits
+	policy    *policy
+	messenger *messenger
+	replicas  *replicator
+	history   *historyWriter
+	webhooks  *webhookOutbox
+	quality   *qualityTracker
+	decider   *decider
+	repeats   *deduplicator
+	users     *userTable
+	resolver  *resolver
+	delivery  *delivery
+	push      *pushSender
+	rooms     *roomReconciler
+	dialer    *dialer
+	lobby     *lobby
+	recovery  *recovery
 }
 
 // Who is the user that a request is made by or for.
@@ -75,18 +67,12 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 	if err != nil {
 		return nil, err
 	}
-	c := deps.Cluster
-	sh := &shared{cfg: cfg, self: c.Self(), cluster: c, clock: &cluster.Clock{Measure: deps.ClockBehind}, table: deps.Projects, voters: deps.Voters}
-	sh.revocations = deps.Revocations
-	s := newProjectSet(newTenant(context.Background(), sh, mesh.DefaultProject, deps, log)).root
-	s.push.pusher = pusher
-	s.metrics = newMetrics(reg, s)
-	s.db.database = newDatabase(deps.Database, s.tenant)
-	s.recovery.takeLeftovers()
-	s.join()
-	s.recovery.takeKeptCalls(&s.projects.kept)
-	deps.Projects.Watch(func(*project.Set) { s.projects.followProjects() })
-	return s, nil
+	ps := newProjectSet(newShared(cfg, &deps, newMetrics(reg)), deps, pusher, log)
+	ps.registerGauges(reg)
+	ps.cluster.Subscribe(ps.noteChange)
+	ps.root.recovery.takeKeptCalls(&ps.kept)
+	ps.table.Watch(func(*project.Set) { ps.followProjects() })
+	return ps.root, nil
 }
 
 // Run serves the calls of all projects until ctx ends. Then it closes the inboxes, and writes what it can to the database. It is for the service
@@ -94,10 +80,10 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 func (s *Service) Run(ctx context.Context) error {
 	s.projects.removeKeptCalls()
 	s.clock.Correct()
-	s.wg.Go(s.journal.writeJournal)
+	s.wg.Go(s.history.run)
 	s.wg.Go(s.projects.expire)
 	s.wg.Go(s.projects.closeRooms)
-	s.wg.Go(func() { s.projects.writePending(s.ctx) })
+	s.wg.Go(func() { s.projects.writeWAL(s.ctx) })
 	s.wg.Go(func() { s.db.deny.maintain(s.ctx) })
 	s.wg.Go(s.push.keepWebPushKey)
 	tick, gather, sweep := time.NewTicker(tickInterval), time.NewTicker(gatherFor), time.NewTicker(sweepInterval)
@@ -109,10 +95,10 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-tick.C:
 			s.projects.each(func(of *Service) { of.tick(s.clock.Now()) })
 		case <-gather.C:
-			s.projects.each(func(of *Service) { of.peers.sendGathered() })
+			s.projects.each(func(of *Service) { of.messenger.sendGathered() })
 			gather.Reset(s.stretch(gatherFor, 3*gatherFor))
 		case <-s.projects.moved:
-			s.projects.each(func(of *Service) { of.follower.move() })
+			s.projects.each(func(of *Service) { of.users.move() })
 		case <-sweep.C:
 			s.clock.Correct()
 			s.projects.each(func(of *Service) { of.sweep(s.clock.Now()) })
@@ -135,17 +121,26 @@ func (s *Service) Probe() {
 func (s *Service) leave(ctx context.Context) {
 	s.mu.Lock()
 	for _, p := range s.users.people {
-		s.delivery.closeInboxesLocked(p, ErrStopping)
+		s.users.closeInboxesLocked(p, ErrStopping)
 	}
 	s.webhooks.secureMilestonesLocked()
 	s.quality.rateEndedLocked(s.clock.Now().Add(rateWithin))
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
-	s.journal.flush(ctx, true)
+	s.history.flush(ctx, true)
 	s.replicas.handOver()
-	s.peers.sendGathered()
-	s.peers.takeLeave(ctx)
+	s.messenger.sendGathered()
+	s.awaitOthers(ctx)
+}
+
+// awaitOthers waits a moment for the nodes that have yet to get what this one has sent.
+func (s *Service) awaitOthers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+	defer cancel()
+	others := s.cluster.Others()
+	s.messenger.notices.Sync(ctx, others, len(others))
+	s.replicas.records.Await(ctx, others)
 }
 
 // halt ends the background work, and waits for it.
@@ -154,7 +149,7 @@ func (s *Service) halt() {
 	s.stop()
 	s.mu.Unlock()
 	if !s.isDefault() {
-		s.peers.service.Remove()
+		s.messenger.service.Remove()
 	}
 	s.wg.Wait()
 	s.push.pusher.Close()
@@ -168,8 +163,9 @@ func (s *Service) tick(now time.Time) {
 		s.putOutLocked()
 	}
 	s.delivery.closeRevokedLocked()
-	s.journal.flushSoonLocked()
-	s.follower.settleLocked(time.Now())
+	s.history.flushSoonLocked()
+	s.messenger.settleLocked(time.Now())
+	s.users.settleLocked(time.Now())
 	s.webhooks.secureMilestonesLocked()
 	s.quality.rateEndedLocked(now)
 	for _, e := range s.board.live {
@@ -181,7 +177,7 @@ func (s *Service) tick(now time.Time) {
 		}
 		if s.board.live[e.record.ID] != nil {
 			s.rooms.lookIfDueLocked(e, now)
-			s.meetings.watchWaitingLocked(e, now)
+			s.lobby.watchWaitingLocked(e, now)
 		}
 	}
 }
@@ -190,13 +186,12 @@ func (s *Service) tick(now time.Time) {
 func (s *Service) sweep(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.journal.reviewStoredLocked()
+	s.history.reviewStoredLocked()
 	s.replicas.forgetCallsLocked(now)
 	s.users.forgetPeopleLocked(now)
 	s.repeats.forgetReservationsLocked()
 	s.limits.sweep(time.Now())
-	s.meetings.links.sweep(time.Now())
-	s.journal.adoptUnstoredLocked(now)
-	s.policy.reviewSettingsLocked()
+	s.history.adoptUnstoredLocked(now)
+	s.resolver.reviewSettingsLocked()
 	s.recovery.recoverLocked()
 }

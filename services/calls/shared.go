@@ -1,34 +1,35 @@
 package calls
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/services/calls/internal/wal"
-	"github.com/meridian-sfu/meridian/tenant/account"
-	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
-// shared is what the services of all projects have in common. Only revoked changes after New.
+// shared is what the parts of all projects know of their node. It is immutable.
 type shared struct {
 	cfg     Config
 	self    mesh.NodeID
+	region  mesh.Region
 	cluster *cluster.Cluster
 	clock   *cluster.Clock
 	metrics *metrics
-	table   *project.Table    // may be nil
-	voters  func() int        // may be nil
-	pending *wal.Log[version] // the calls whose end is not stored yet
-
-	revocations account.Revocations // may be nil
-	revoked     atomic.Uint64       // counts their changes
+	joined  func() bool
+	voters  func() int // may be nil
 }
 
-func (sh *shared) homes(id string) []mesh.NodeID { return sh.cluster.Homes("user/"+id, userHomes) }
+func newShared(cfg Config, deps *Deps, m *metrics) *shared {
+	return &shared{
+		cfg: cfg, self: deps.Cluster.Self(), region: deps.Region, cluster: deps.Cluster,
+		clock: &cluster.Clock{Measure: deps.ClockBehind}, metrics: m, joined: deps.Joined, voters: deps.Voters,
+	}
+}
 
-func (sh *shared) home(id string) mesh.NodeID { return sh.cluster.Homes("user/"+id, 1)[0] }
+// shardOf returns the nodes that a user hashes to, the primary first.
+func (sh *shared) shardOf(id string) []mesh.NodeID { return sh.cluster.Homes("user/"+id, shardNodes) }
+
+func (sh *shared) primaryOf(id string) mesh.NodeID { return sh.cluster.Homes("user/"+id, 1)[0] }
 
 // stretch returns how long to gather in this mesh what a mesh of three gathers for d, and at most limit. So further nodes add few writes.
 func (sh *shared) stretch(d, limit time.Duration) time.Duration {

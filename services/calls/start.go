@@ -20,20 +20,33 @@ import (
 // maxRinging is the number of calls that ring for a user at once. For one more the user is busy.
 const maxRinging = 3
 
+var errNoNode = &Refusal{
+	http.StatusServiceUnavailable, "unavailable",
+	"the nodes that know the devices of a user do not answer", "send the request again",
+}
+
 // dialer starts calls.
 type dialer struct {
-	*tenant
-	board    *board
-	decider  *decider
-	limits   *rateLimits
-	peers    *messenger
-	policy   *policy
-	repeats  *deduplicator
-	replicas *replicator
-	resolver *resolver
-	webhooks *webhookOutbox
+	*scope
+	dialerDeps
 
 	lastStamp uint64 // guarded by mu; of the latest ID of a call
+}
+
+type dialerDeps struct {
+	board     *board
+	limits    *rateLimits
+	policy    *policy
+	messenger *messenger
+	replicas  *replicator
+	webhooks  *webhookOutbox
+	decider   *decider
+	repeats   *deduplicator
+	resolver  *resolver
+}
+
+func newDialer(sc *scope, deps dialerDeps) *dialer {
+	return &dialer{scope: sc, dialerDeps: deps}
 }
 
 // Request has what a user says to start or change a call.
@@ -143,7 +156,7 @@ func (dl *dialer) create(who Who, r Request, request call.RequestID, known map[s
 	if len(r.To) == 1 {
 		for _, v := range slices.Concat(self.Calls, known[r.To[0]].Calls) {
 			if callee, ok := v.Callee(); ok && callee == who.User && v.From == r.To[0] {
-				dl.replicas.takeLocked(dl.home(who.User), v)
+				dl.replicas.takeLocked(dl.primaryOf(who.User), v)
 			}
 		}
 		if e := dl.board.ringFrom(r.To[0], who.User); e != nil {
@@ -154,7 +167,7 @@ func (dl *dialer) create(who Who, r Request, request call.RequestID, known map[s
 	if err != nil {
 		return nil, err
 	}
-	id := dl.newIDLocked([]mesh.NodeID{dl.home(who.User), dl.home(r.To[0])})
+	id := dl.newIDLocked([]mesh.NodeID{dl.primaryOf(who.User), dl.primaryOf(r.To[0])})
 	if dl.replicas.records.Own() >= maxCalls {
 		return nil, errOverloaded
 	}
@@ -163,8 +176,8 @@ func (dl *dialer) create(who Who, r Request, request call.RequestID, known map[s
 		caller.Name, caller.Direct = u.Name, u.Direct && dl.cfg.Direct
 	}
 	c, err := call.Start(call.Terms{
-		ID: id, Region: string(dl.deps.Region), Caller: caller, Device: r.Device, Leg: r.Leg, PublicKey: r.PublicKey, To: to, Video: r.Video,
-		RingFor: dl.cfg.RingFor,
+		ID: id, Region: string(dl.region), Caller: caller, Device: r.Device, Leg: r.Leg, PublicKey: r.PublicKey,
+		To: to, Video: r.Video, RingFor: dl.cfg.RingFor,
 	}, dl.clock.Now())
 	if err != nil {
 		return nil, refusalOf(err)
@@ -178,7 +191,7 @@ func (dl *dialer) create(who Who, r Request, request call.RequestID, known map[s
 	for _, st := range known {
 		e.learn(st)
 	}
-	dl.replicas.publishLocked(e, record)
+	dl.decider.publishLocked(e, record)
 	return record, nil
 }
 
@@ -230,7 +243,7 @@ func (dl *dialer) mayRing(from, to *userState) error {
 	case byCaller == denylist.Unknown || byCallee == denylist.Unknown:
 		return errNoDatabase
 	case to.unanswered && len(to.Sessions) == 0:
-		return errNoHome
+		return errNoNode
 	}
 	return nil
 }
@@ -250,7 +263,8 @@ func (dl *dialer) inviteesLocked(who Who, ids []string, known map[string]*userSt
 	return to, nil
 }
 
-// busyLocked reports whether a user is busy. It counts the calls that this node has got or started since the user's home has answered.
+// busyLocked reports whether a user is busy. It counts the calls that this node has got or started since the user's
+// primary has answered.
 func (dl *dialer) busyLocked(st *userState) bool {
 	return dl.resolver.completeLocked(&query{Live: true}, &userState{ID: st.ID, Calls: slices.Clone(st.Calls)}).Busy
 }
@@ -263,7 +277,7 @@ func (s *Service) Act(ctx context.Context, who Who, id string, verb Verb, r Requ
 	}
 	c := command{Call: id, Verb: verb, User: who.User, Device: r.device(), Prepared: r.Prepared && r.Device != "", Request: r.id(who, string(verb)+id)}
 	c.Leg, c.Move, c.Dropped, c.Round = r.Leg, r.Move, r.Dropped, r.Round
-	if invited, sure := s.replicas.awaitInvitation(ctx, id, who.User); !invited {
+	if invited, sure := s.decider.awaitInvitation(ctx, id, who.User); !invited {
 		return s.decider.actOnStored(ctx, c, sure)
 	}
 	if before, _, err := s.repeats.executed(ctx, repeat{User: who.User, Request: c.Request}); err != nil {
@@ -292,7 +306,7 @@ func (s *Service) Act(ctx context.Context, who Who, id string, verb Verb, r Requ
 			c.Sessions = append(c.Sessions, known[to].Sessions...)
 		}
 	}
-	record, err := s.decider.decideFor(ctx, c, r.KeepOtherCalls)
+	record, err := s.decideFor(ctx, c, r.KeepOtherCalls)
 	if err != nil {
 		return nil, err
 	}

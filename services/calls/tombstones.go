@@ -40,4 +40,4 @@ func (t Tombstones) Digest() (sum uint64) {
 }
 
 // CompactPending rewrites this node's file of calls that are not stored yet, without what was erased from them.
-func (s *Service) CompactPending(ctx context.Context) error { return s.pending.Compact(ctx) }
+func (s *Service) CompactPending(ctx context.Context) error { return s.projects.wal.Compact(ctx) }

@@ -12,7 +12,7 @@ import (
 // to return.
 
 const (
-	waitingInterval = 10 * time.Second // between two questions to the homes of those who wait
+	waitingInterval = 10 * time.Second // between two questions to the shard nodes of those who wait
 	absentFor       = time.Minute      // Somebody who waits for so long without an open inbox has gone.
 	// hostReturnWithin is how long the last signed-in user of a meeting may be missing in its room.
 	hostReturnWithin = 2 * time.Minute
@@ -24,7 +24,7 @@ type waitingRoom struct {
 	seenAt map[string]time.Time // by user; when an inbox was last known to be open
 }
 
-// watchWaitingLocked asks the homes of those who wait whether they still have an inbox, if that is due.
+// watchWaitingLocked asks the shard nodes of those who wait whether they still have an inbox, if that is due.
 func (lb *lobby) watchWaitingLocked(e *entry, now time.Time) {
 	if !e.record.Meeting || now.Before(e.waiting.next) {
 		return
@@ -47,7 +47,7 @@ func (lb *lobby) watchWaitingLocked(e *entry, now time.Time) {
 	lb.checkLocked(e.record.ID, func(ctx context.Context) { lb.sendAwayAbsent(e, lb.resolver.lookUp(ctx, query{Users: users})) })
 }
 
-// sendAwayAbsent takes the answers of the homes. Without a quorum this node may be the one that is cut off.
+// sendAwayAbsent takes the answers of the shard nodes. Without a quorum this node may be the one that is cut off.
 func (lb *lobby) sendAwayAbsent(e *entry, states map[string]*userState) {
 	lb.mu.Lock()
 	defer lb.mu.Unlock()
@@ -66,14 +66,14 @@ func (lb *lobby) sendAwayAbsent(e *entry, states map[string]*userState) {
 }
 
 // refuseFloodLocked limits the newcomers to a call that this node decides.
-func (lb *lobby) refuseFloodLocked(e *entry, c *command) *Refusal {
+func (dc *decider) refuseFloodLocked(e *entry, c *command) *Refusal {
 	if c.Verb != join || c.Visitor == nil {
 		return nil
 	}
 	switch i := e.record.Of(c.User); {
 	case e.record.ComesAsHost(*c.Visitor), i != nil && (i.In() || i.State == call.Ringing): // They do not wait.
 	case e.record.Locked, !c.Visitor.Admitted && (i == nil || i.State != call.Waiting) && e.record.Count(call.Waiting) >= call.MaxWaiting: // The call refuses them.
-	case !lb.links.joins.Allow(c.Call, 1, time.Now()):
+	case !dc.limits.links.joins.Allow(c.Call, 1, time.Now()):
 		return errLinkBusy
 	}
 	return nil

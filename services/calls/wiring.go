@@ -1,75 +1,68 @@
 package calls
 
 import (
-	"time"
-
-	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/ratelimit"
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/services/calls/push"
 )
 
-// newService connects the parts of a project's service. The caller adds the pusher and the methods in the cluster.
-func newService(t *tenant, projects *projectSet) *Service {
-	s := &Service{tenant: t, projects: projects, board: newBoard()}
-	s.replicas = replicator{
-		tenant: t, board: &s.board, decider: &s.decider, delivery: &s.delivery, follower: &s.follower, journal: &s.journal, limits: &s.limits,
-		peers: &s.peers, presence: &s.presence, push: &s.push, quality: &s.quality, recovery: &s.recovery, rooms: &s.rooms, users: &s.users,
-		webhooks: &s.webhooks,
-	}
-	s.decider = decider{
-		tenant: t, board: &s.board, meetings: &s.meetings, peers: &s.peers, policy: &s.policy, replicas: &s.replicas, resolver: &s.resolver,
-		rooms: &s.rooms,
-	}
-	s.dialer = dialer{
-		tenant: t, board: &s.board, decider: &s.decider, limits: &s.limits, peers: &s.peers, policy: &s.policy, repeats: &s.repeats,
-		replicas: &s.replicas, resolver: &s.resolver, webhooks: &s.webhooks,
-	}
-	s.limits = rateLimits{
-		tenant:   t,
-		refusals: ratelimit.NewKeyed[string](ratelimit.Per(3, 3*time.Second), maxCalls),
-		rings:    ratelimit.NewKeyed[string](ratelimit.Per(t.cfg.RingsPerMinute, time.Minute), maxPeoplePerNode),
-		searches: ratelimit.NewKeyed[string](ratelimit.Per(searchBurst, searchPeriod), maxPeoplePerNode),
-		requests: ratelimit.NewKeyed[string](ratelimit.Per(requestBurst, requestPeriod), maxPeoplePerNode),
-	}
-	s.repeats = deduplicator{tenant: t, board: &s.board, peers: &s.peers, replicas: &s.replicas, reserved: map[string]reservation{}}
-	s.users = userTable{
-		tenant: t, board: &s.board, follower: &s.follower, limits: &s.limits, peers: &s.peers, policy: &s.policy, presence: &s.presence,
-		replicas: &s.replicas,
-		people:   map[string]*person{}, named: map[mesh.NodeID]int{},
-	}
-	s.follower = follower{
-		tenant: t, eraser: &s.eraser, peers: &s.peers, presence: &s.presence, users: &s.users,
-		changed: map[mesh.NodeID]time.Time{}, settling: map[*person]time.Time{},
-	}
-	s.presence = presenceHub{tenant: t, follower: &s.follower, users: &s.users, watchers: index[*person]{}}
-	s.resolver = resolver{tenant: t, board: &s.board, follower: &s.follower, peers: &s.peers, policy: &s.policy, users: &s.users}
-	s.delivery = delivery{
-		tenant: t, board: &s.board, follower: &s.follower, journal: &s.journal, peers: &s.peers, policy: &s.policy, presence: &s.presence,
-		replicas: &s.replicas, resolver: &s.resolver, users: &s.users,
-		signedIn: map[*Inbox]struct{}{},
-	}
-	s.push = pushSender{
-		tenant: t, delivery: &s.delivery, policy: &s.policy, resolver: &s.resolver, users: &s.users,
-		warned: map[string]time.Time{},
-	}
-	s.rooms = roomReconciler{tenant: t, board: &s.board, decider: &s.decider, peers: &s.peers, recovery: &s.recovery, replicas: &s.replicas}
-	s.meetings = lobby{
-		tenant: t, board: &s.board, decider: &s.decider, dialer: &s.dialer, policy: &s.policy, replicas: &s.replicas, resolver: &s.resolver,
-		links: newLinkLimits(),
-	}
-	s.quality = qualityTracker{tenant: t, board: &s.board, journal: &s.journal, peers: &s.peers}
-	s.webhooks = webhookOutbox{tenant: t, board: &s.board, journal: &s.journal, replicas: &s.replicas}
-	s.journal = journal{tenant: t, board: &s.board, peers: &s.peers, policy: &s.policy, replicas: &s.replicas, webhooks: &s.webhooks}
-	s.recovery = recovery{
-		tenant: t, board: &s.board, journal: &s.journal, policy: &s.policy, quality: &s.quality, replicas: &s.replicas,
-		leftovers: map[string]leftover{},
-	}
-	s.policy = policy{tenant: t, board: &s.board, presence: &s.presence, resolver: &s.resolver, users: &s.users}
-	s.peers = messenger{tenant: t, replicas: &s.replicas, gathered: map[mesh.NodeID]*notice{}, contacted: map[mesh.NodeID]struct{}{}}
-	s.eraser = eraser{
-		tenant: t, board: &s.board, decider: &s.decider, delivery: &s.delivery, journal: &s.journal, peers: &s.peers, presence: &s.presence,
-		recovery: &s.recovery, replicas: &s.replicas, resolver: &s.resolver, users: &s.users,
-	}
-	s.journal.initQueues()
-	s.follower.changed[s.self] = time.Now()
+// newService builds the parts of a project's service, each from those before it.
+//
+// Two of them call back, by the interfaces receiver and callObserver, and other nodes may be sending already. So the
+// lock is held until all parts exist.
+func newService(ps *projectSet, sc *scope, deps Deps, service *cluster.Service, pusher *push.Pusher) *Service {
+	db := projectDatabase{ps.database, sc}
+	s := &Service{scope: sc, deps: deps, db: db, projects: ps, built: make(chan struct{})}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer close(s.built)
+
+	s.board = newBoard()
+	s.limits = newRateLimits(sc)
+	s.policy = newPolicy(sc, db)
+	s.messenger = newMessenger(sc, service, s)
+
+	s.replicas = newReplicator(sc, ps.wal, s.board, s.messenger, s)
+	s.history = newHistoryWriter(sc, historyDeps{
+		db: db, board: s.board, policy: s.policy, messenger: s.messenger, replicas: s.replicas,
+	})
+	s.webhooks = newWebhookOutbox(sc, deps.Webhooks, s.board, s.replicas, s.history)
+	s.quality = newQualityTracker(sc, s.board, s.messenger, s.history)
+	s.decider = newDecider(sc, deciderDeps{
+		db: db, wal: ps.wal, sfu: deps.Rooms, roomKnown: deps.RoomKnown, muteInRoom: deps.Mute,
+		board: s.board, limits: s.limits, messenger: s.messenger, replicas: s.replicas, webhooks: s.webhooks,
+	})
+	s.repeats = newDeduplicator(sc, db, s.board, s.messenger, s.replicas)
+
+	s.users = newUserTable(sc, userDeps{
+		board: s.board, limits: s.limits, policy: s.policy, messenger: s.messenger, replicas: s.replicas,
+		history: s.history, decider: s.decider,
+	})
+	s.resolver = newResolver(sc, resolverDeps{
+		db: db, board: s.board, policy: s.policy, messenger: s.messenger, users: s.users,
+	})
+	s.delivery = newDelivery(sc, deliveryDeps{
+		db: db, revocations: ps.deps.Revocations, revoked: &ps.revoked,
+		board: s.board, policy: s.policy, messenger: s.messenger, replicas: s.replicas, users: s.users,
+		resolver: s.resolver,
+	})
+	s.push = newPushSender(sc, pushDeps{
+		db: db, pusher: pusher, pushed: deps.Pushed,
+		policy: s.policy, users: s.users, resolver: s.resolver, delivery: s.delivery,
+	})
+
+	s.rooms = newRoomReconciler(sc, roomDeps{
+		db: db, sfu: deps.Rooms, board: s.board, messenger: s.messenger, replicas: s.replicas, decider: s.decider,
+	})
+	s.dialer = newDialer(sc, dialerDeps{
+		board: s.board, limits: s.limits, policy: s.policy, messenger: s.messenger, replicas: s.replicas,
+		webhooks: s.webhooks, decider: s.decider, repeats: s.repeats, resolver: s.resolver,
+	})
+	s.lobby = newLobby(sc, lobbyDeps{
+		db: db, board: s.board, limits: s.limits, policy: s.policy, replicas: s.replicas, decider: s.decider,
+		resolver: s.resolver, dialer: s.dialer,
+	})
+	s.recovery = newRecovery(sc, recoveryDeps{
+		db: db, board: s.board, policy: s.policy, replicas: s.replicas, history: s.history, quality: s.quality,
+	})
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls/user"
 )
@@ -16,24 +17,51 @@ const (
 	maxGathered = 1000
 )
 
-var limits = cluster.Limits{RequestBytes: 32 << 20, AnswerBytes: 32 << 20, Parallel: 4096}
+// settleAfter is how long a new shard node may still lack what its sources send again.
+const settleAfter = 2 * time.Second
 
-// messenger sends requests and notices to other nodes.
+var serviceLimits = cluster.Limits{RequestBytes: 32 << 20, AnswerBytes: 32 << 20, Parallel: 4096}
+
+// messenger sends requests and notices to other nodes, and knows which of them have just come or gone.
 type messenger struct {
-	*tenant
-	replicas *replicator
+	*scope
+	service *cluster.Service // a part of the default project's, unless this is that project
+	notices *cluster.Feed[notice]
+	asking  *cluster.Method[request, answer]
 
-	service   *cluster.Service // a part, unless the project is the default one
-	notices   *cluster.Feed[notice]
-	asking    *cluster.Method[request, answer]
-	gathered  map[mesh.NodeID]*notice  // guarded by mu; not sent yet
-	contacted map[mesh.NodeID]struct{} // guarded by mu; nodes that were sent a notice
+	gathered  map[mesh.NodeID]*notice   // guarded by mu; not sent yet
+	contacted map[mesh.NodeID]struct{}  // guarded by mu; nodes that were sent a notice
+	changed   map[mesh.NodeID]time.Time // guarded by mu; nodes that have come or gone within settleAfter
+}
+
+// receiver takes the messages of other nodes. It breaks a cycle: the parts that they are for send by the messenger.
+// Its methods are called without the lock, and must wait until those parts are built.
+type receiver interface {
+	takeNotice(from mesh.NodeID, n *notice)
+	answer(ctx context.Context, from mesh.NodeID, r *request) (*answer, error)
+	resync(node mesh.NodeID) // as in cluster.FeedConfig
+	lost(node mesh.NodeID)   // as in cluster.FeedConfig
+}
+
+func newMessenger(sc *scope, service *cluster.Service, to receiver) *messenger {
+	return &messenger{
+		scope:   sc,
+		service: service,
+		notices: cluster.NewFeed(service, "notices", cluster.FeedConfig[notice]{
+			Messages: maxPeoplePerNode, Bytes: 512 << 20, Gather: 10 * time.Millisecond, Resync: to.resync, Lost: to.lost,
+			Receive: func(_ context.Context, from mesh.NodeID, n *notice) { to.takeNotice(from, n) },
+		}),
+		asking:    cluster.NewMethod(service, "ask", 2*db.OpenTimeout, to.answer),
+		gathered:  map[mesh.NodeID]*notice{},
+		contacted: map[mesh.NodeID]struct{}{},
+		changed:   map[mesh.NodeID]time.Time{sc.self: time.Now()},
+	}
 }
 
 // notice tells a node what has changed.
 type notice struct {
 	Users    []*user.User `json:"users,omitempty"`
-	Moved    *user.User   `json:"moved,omitempty"` // a user whose new home the receiver is
+	Moved    *user.User   `json:"moved,omitempty"` // a user whose new shard node the receiver is
 	Receipts []receipt    `json:"receipts,omitempty"`
 	Stored   []string     `json:"stored,omitempty"` // ended calls that are in the database
 	Interest *interest    `json:"interest,omitempty"`
@@ -51,7 +79,7 @@ type request struct {
 	Logged  *logQuery `json:"logged,omitempty"`
 	Refusal *roomNews `json:"refusal,omitempty"`
 
-	// The others are for the home of a user.
+	// The others are for the primary of a user.
 	Query    *query     `json:"query,omitempty"`
 	Changed  *user.User `json:"changed,omitempty"` // answered once all nodes that need the user have this version
 	Repeat   *repeat    `json:"repeat,omitempty"`
@@ -114,11 +142,33 @@ func (ms *messenger) ask(ctx context.Context, node mesh.NodeID, r *request) (*an
 	return ms.asking.Call(ctx, node, r)
 }
 
-// takeLeave waits a moment for the nodes that have yet to get what this one has sent.
-func (ms *messenger) takeLeave(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
-	defer cancel()
-	others := ms.cluster.Others()
-	ms.notices.Sync(ctx, others, len(others))
-	ms.replicas.records.Await(ctx, others)
+// noteChange notes that a node has come or gone.
+func (ms *messenger) noteChange(c cluster.Change) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	if ms.changed[c.Node] = time.Now(); !c.Live {
+		delete(ms.gathered, c.Node)
+	}
+}
+
+// movesLocked reports whether the primary of a key has changed a moment ago.
+func (ms *messenger) movesLocked(key string) bool {
+	nodes := ms.cluster.Homes(key, 1)
+	for node := range ms.changed {
+		nodes = append(nodes, node)
+	}
+	_, moves := ms.changed[cluster.HomesAmong(nodes, key, 1)[0]]
+	return moves
+}
+
+// settleLocked forgets the changes of the mesh that are over.
+func (ms *messenger) settleLocked(now time.Time) {
+	if !ms.joined() { // This node is a new shard node until the others have had time to notice it.
+		ms.changed[ms.self] = now
+	}
+	for node, at := range ms.changed {
+		if now.Sub(at) >= settleAfter {
+			delete(ms.changed, node)
+		}
+	}
 }

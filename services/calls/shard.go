@@ -12,16 +12,17 @@ import (
 	"github.com/meridian-sfu/meridian/services/calls/user"
 )
 
-// This file is the work of a user's homes. Both know the user's settings, devices and receipts, and which nodes follow the user. The first also gets
-// the user's calls, answers queries, and reports changes. All of it comes from other nodes, which send it again when the homes change (interest.go).
+// This file is the work of a user's shard nodes. Both know the user's settings, devices and receipts, and which nodes
+// follow the user. The primary also gets the user's calls, answers queries, and reports changes. All of it comes from
+// other nodes, which send it again when the shard nodes change (interest.go).
 
 const (
-	userHomes = 2
+	shardNodes = 2
 	// reachFor is how long the end of a call still goes to a node where a device has just connected.
 	reachFor = 2 * lateEvents
 )
 
-// userState is what a home knows of a user.
+// userState is what a shard node knows of a user.
 type userState struct {
 	ID       string     `json:"id"`
 	User     *user.User `json:"user,omitempty"` // nil unless a node has read the user from the database lately
@@ -35,7 +36,7 @@ type userState struct {
 	Receipts []receipt  `json:"receipts,omitempty"`
 	Limited  bool       `json:"limited,omitempty"` // over the rate limit of rings
 
-	unanswered bool // no home has answered, so sessions may be missing
+	unanswered bool // no shard node has answered, so sessions may be missing
 	absent     bool // known not to be in the database
 }
 
@@ -63,7 +64,7 @@ func (st *userState) presence() user.Presence {
 	return st.User.Presence(user.Activity{Connected: len(st.Sessions) > 0, Attentive: attentive, InCall: st.InCall, LastSeen: st.LastSeen})
 }
 
-// stateLocked returns what this node knows of a user: as a home, as a follower, or from its own devices.
+// stateLocked returns what this node knows of a user: as a shard node, as a follower, or from its own devices.
 func (ut *userTable) stateLocked(id string) *userState {
 	st := &userState{ID: id, activity: activityIn(versions(slices.Collect(maps.Keys(ut.board.liveOf[id]))), id)}
 	p := ut.people[id]
@@ -88,28 +89,28 @@ func latest(a, b time.Time) time.Time {
 }
 
 // takeInterestLocked notes what another node has of a user, and wants to know.
-func (ut *userTable) takeInterestLocked(peer mesh.NodeID, x *interest) {
+func (ut *userTable) takeInterestLocked(from mesh.NodeID, x *interest) {
 	follows := len(x.Devices) > 0 || x.Watches
 	p := ut.people[x.User]
 	if p == nil && follows {
-		p = ut.admitLocked(peer, x.User)
+		p = ut.admitLocked(from, x.User)
 	}
 	if p == nil {
 		return
 	}
-	delete(p.followers, peer)
-	if x.Node = peer; x.Settings != nil && x.Settings.ID == x.User {
-		ut.takeUserLocked(peer, x.Settings)
+	delete(p.followers, from)
+	if x.Node = from; x.Settings != nil && x.Settings.ID == x.User {
+		ut.takeUserLocked(from, x.Settings)
 	}
 	ut.setSessionLocked(p, x.session)
 	if follows {
 		if p.followers == nil {
 			p.followers = map[mesh.NodeID]following{}
 		}
-		if p.followers[peer] = x.following; x.First {
+		if p.followers[from] = x.following; x.First {
 			st := ut.stateLocked(p.id)
 			ut.reportActivityLocked(p, st.activity)
-			ut.peers.sendLocked(peer, &notice{State: st})
+			ut.messenger.sendLocked(from, &notice{State: st})
 		}
 	}
 }
@@ -122,7 +123,7 @@ func (ut *userTable) reportLocked(p *person) {
 			nodes = append(nodes, node)
 		}
 	}
-	if writers := ut.writersLocked(p.id); len(writers) > 0 && ut.home(p.id) == ut.self {
+	if writers := ut.writersLocked(p.id); len(writers) > 0 && ut.primaryOf(p.id) == ut.self {
 		nodes = withAll(nodes, writers)
 	}
 	if len(nodes) > 0 {
@@ -148,15 +149,15 @@ func (ut *userTable) tellStateLocked(st *userState, nodes ...mesh.NodeID) {
 		if node == ut.self {
 			ut.informCallsLocked(st)
 		} else {
-			ut.peers.sendLocked(node, &notice{State: st})
+			ut.messenger.sendLocked(node, &notice{State: st})
 		}
 	}
 }
 
-// reviewCallLocked follows a change of a user's call. The first home corrects a call's node that lacks a device or a restriction of the user,
-// because these came after its query.
+// reviewCallLocked follows a change of a user's call. The primary corrects a call's node that lacks a device or a
+// restriction of the user, because these came after its query.
 func (ut *userTable) reviewCallLocked(p *person, e *entry) {
-	ut.presence.showPresenceLocked(p)
+	ut.showPresenceLocked(p)
 	if len(p.followers) > 0 {
 		ut.reportActivityLocked(p, ut.stateLocked(p.id).activity)
 	}
@@ -168,22 +169,24 @@ func (ut *userTable) reviewCallLocked(p *person, e *entry) {
 		blocks := i.User == p.id && p.user.Blocks(i.By) || i.By == p.id && p.user.Blocks(i.User)
 		return blocks && i.State == call.Ringing && !slices.Contains(e.version.Blocked, i.User)
 	})
-	if (lacksDevice || lacksBlock || forbidsDirect(p.user, &e.record.Call)) && ut.home(p.id) == ut.self {
+	if (lacksDevice || lacksBlock || forbidsDirect(p.user, &e.record.Call)) && ut.primaryOf(p.id) == ut.self {
 		ut.tellStateLocked(ut.stateLocked(p.id), e.node())
 	}
 }
 
-// placeLocked notes the homes of a user. If this node was one, it gives the user's settings to those that are new or have been away: without a
-// follower, nobody else would. If it has become the first, it reviews the calls that came before it knew that.
-func (ut *userTable) placeLocked(p *person, homes []mesh.NodeID) {
+// placeLocked notes the shard nodes of a user. If this node was one, it gives the user's settings to those that are new
+// or have been away: without a follower, nobody else would. If it has become the primary, it reviews the calls that
+// came before it knew that.
+func (ut *userTable) placeLocked(p *person, shard []mesh.NodeID) {
 	before := p.placed
-	p.placed = homes
-	for _, node := range homes {
-		if _, away := ut.follower.changed[node]; p.user != nil && slices.Contains(before, ut.self) && (away || !slices.Contains(before, node)) {
-			ut.peers.sendLocked(node, &notice{Moved: p.user})
+	p.placed = shard
+	for _, node := range shard {
+		_, away := ut.messenger.changed[node]
+		if p.user != nil && slices.Contains(before, ut.self) && (away || !slices.Contains(before, node)) {
+			ut.messenger.sendLocked(node, &notice{Moved: p.user})
 		}
 	}
-	if homes[0] == ut.self && before[0] != ut.self {
+	if shard[0] == ut.self && before[0] != ut.self {
 		for e := range ut.reachingLocked(p.id) {
 			ut.reviewCallLocked(p, e)
 		}
@@ -215,7 +218,7 @@ func (ut *userTable) writersLocked(id string) (nodes []mesh.NodeID) {
 	return nodes
 }
 
-// informCallsLocked gives the calls that this node decides what the home of one of their users has said.
+// informCallsLocked gives the calls that this node decides what the primary of one of their users has said.
 func (ut *userTable) informCallsLocked(st *userState) {
 	for e := range ut.reachingLocked(st.ID) {
 		if e.node() == ut.self {
@@ -228,33 +231,33 @@ func (ut *userTable) informCallsLocked(st *userState) {
 // reconsiderLocked applies what this node has learnt of a user to a call that it decides.
 func (ut *userTable) reconsiderLocked(e *entry, id string) {
 	if forbidsDirect(e.known[id].user, &e.record.Call) {
-		ut.replicas.decider.changeLocked(e, func(next *changing) { next.ForbidDirect(ut.clock.Now()) })
+		ut.decider.changeLocked(e, func(next *changing) { next.ForbidDirect(ut.clock.Now()) })
 	}
 	ut.replicas.reviseLocked(e)
 }
 
 // passChange keeps a user's new settings, and waits until the nodes that decide by them have them too.
-func (ut *userTable) passChange(ctx context.Context, peer mesh.NodeID, u *user.User) {
+func (ut *userTable) passChange(ctx context.Context, from mesh.NodeID, u *user.User) {
 	ut.mu.Lock()
-	ut.takeUserLocked(peer, u)
+	ut.takeUserLocked(from, u)
 	nodes := ut.writersLocked(u.ID)
 	if p := ut.people[u.ID]; p != nil {
 		nodes = withAll(nodes, slices.Collect(maps.Keys(p.followers)))
 	}
-	for _, node := range withAll(nodes, ut.homes(u.ID)) { // The peer may not know of a new home yet.
-		ut.peers.sendLocked(node, &notice{Users: []*user.User{u}})
+	for _, node := range withAll(nodes, ut.shardOf(u.ID)) { // The sender may not know of a new shard node yet.
+		ut.messenger.sendLocked(node, &notice{Users: []*user.User{u}})
 	}
 	ut.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	ut.peers.notices.Sync(ctx, nodes, len(nodes))
+	ut.messenger.notices.Sync(ctx, nodes, len(nodes))
 }
 
-// answerQuery returns the states of users whose home this node is.
-func (ut *userTable) answerQuery(peer mesh.NodeID, q *query) []*userState {
+// answerQuery returns the states of users whose shard node this node is.
+func (ut *userTable) answerQuery(from mesh.NodeID, q *query) []*userState {
 	ut.mu.Lock()
 	defer ut.mu.Unlock()
-	ut.replicas.takeLocked(peer, q.After)
+	ut.replicas.takeLocked(from, q.After)
 	list := make([]*userState, min(len(q.Users), usersAtOnce))
 	for n := range list {
 		list[n] = ut.queryLocked(q, q.Users[n])

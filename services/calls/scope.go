@@ -10,61 +10,59 @@ import (
 	"github.com/meridian-sfu/meridian/services/calls/store"
 )
 
-// tenant is what the parts of one project's service have in common: their lock, their lifetime and their view of the database.
-type tenant struct {
+// scope is what the parts of one project's service have in common: their lock and their lifetime.
+type scope struct {
 	*shared
-	project mesh.Project
-	deps    Deps
-	log     *slog.Logger
-	db      projectDatabase
+	project       mesh.Project
+	log           *slog.Logger
+	sendsWebhooks func() bool
 
 	ctx  context.Context //nolint:containedctx // of background work; ends with Run
 	stop func()
 	wg   sync.WaitGroup
 
-	// mu guards the state of all parts, so that a change of a call reaches inboxes, pushes and the journal in one step.
+	// mu guards the state of all parts, so that a change of a call reaches inboxes, pushes and history in one step.
 	mu        sync.Mutex
 	suspended bool                // guarded by mu
 	checks    map[string]struct{} // guarded by mu; the calls of checkLocked
 }
 
-func newTenant(ctx context.Context, sh *shared, id mesh.Project, deps Deps, log *slog.Logger) *tenant {
-	t := &tenant{shared: sh, project: id, deps: deps, log: log, checks: map[string]struct{}{}}
-	t.ctx, t.stop = context.WithCancel(ctx)
-	t.db.of = t
-	return t
+func newScope(ctx context.Context, sh *shared, id mesh.Project, deps *Deps, log *slog.Logger) *scope {
+	sc := &scope{shared: sh, project: id, log: log, sendsWebhooks: deps.sendsWebhooks, checks: map[string]struct{}{}}
+	sc.ctx, sc.stop = context.WithCancel(ctx)
+	return sc
 }
 
-func (t *tenant) isDefault() bool { return t.project == mesh.DefaultProject }
+func (sc *scope) isDefault() bool { return sc.project == mesh.DefaultProject }
 
 // spawnLocked runs f in the background, unless the service has stopped.
-func (t *tenant) spawnLocked(f func()) {
-	if t.ctx.Err() == nil {
-		t.wg.Go(f)
+func (sc *scope) spawnLocked(f func()) {
+	if sc.ctx.Err() == nil {
+		sc.wg.Go(f)
 	}
 }
 
 // checkLocked runs f in the background, unless that is being done for this call or for too many. Its caller tries again later.
-func (t *tenant) checkLocked(id string, f func(context.Context)) {
-	if _, running := t.checks[id]; running || len(t.checks) >= maxChecks {
+func (sc *scope) checkLocked(id string, f func(context.Context)) {
+	if _, running := sc.checks[id]; running || len(sc.checks) >= maxChecks {
 		return
 	}
-	t.checks[id] = struct{}{}
-	t.spawnLocked(func() {
-		f(t.ctx)
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		delete(t.checks, id)
+	sc.checks[id] = struct{}{}
+	sc.spawnLocked(func() {
+		f(sc.ctx)
+		sc.mu.Lock()
+		defer sc.mu.Unlock()
+		delete(sc.checks, id)
 	})
 }
 
-func (t *tenant) keyOf(id string) denylist.Key { return denylist.KeyOf(t.project, id) }
+func (sc *scope) keyOf(id string) denylist.Key { return denylist.KeyOf(sc.project, id) }
 
 // projectDatabase is the database as the service of one project uses it: each request is for that project, whatever it says. The default project's
 // service also works for the whole node, so its requests pass as they are.
 type projectDatabase struct {
 	*database
-	of *tenant
+	of *scope
 }
 
 func (d projectDatabase) do(ctx context.Context, r *store.Request) (*store.Response, error) {

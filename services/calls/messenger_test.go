@@ -49,7 +49,7 @@ func takeMessages(t *testing.T, bodies ...string) {
 		s.replicas.follow("bob", m.Calls...)
 		s.takeNotice("b", &m.notice)
 		_, _ = s.answer(s.ctx, "b", &m.request)
-		s.follower.move()
+		s.users.move()
 		s.tick(s.clock.Now())
 		s.sweep(s.clock.Now())
 	}
