@@ -56,9 +56,9 @@ export async function fastest(grant: Grant): Promise<Grant> {
   return best && best.url !== grant.edges[0]?.url ? { ...grant, server_url: best.url } : grant
 }
 
-/** Reports whether the node gives tokens to anybody. A node of an earlier release does not say, and gets the benefit of the doubt. Throws EdgeError. */
+/** Reports whether the node gives tokens to anybody. Throws EdgeError. */
 export async function hasOpenTokens(fetcher: Fetch = fetch): Promise<boolean> {
-  return ((await call(fetcher, 'v1/edges', {})) as { open_tokens?: unknown } | null)?.open_tokens !== false
+  return ((await call(fetcher, 'v1/edges', {})) as { open_tokens?: unknown } | null)?.open_tokens === true
 }
 
 export interface GrantRequest {

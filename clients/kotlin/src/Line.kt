@@ -11,7 +11,7 @@ import kotlinx.coroutines.withTimeoutOrNull
 
 /**
  * It is confined to the dispatcher of the mesh. [id] is null until the mesh has named the call, and [shown] is what the line shows until then. [leg] is
- * null if an earlier release of the library has taken the call.
+ * null if the stored call has none.
  */
 internal class Line(
     private val mesh: Mesh,
@@ -153,7 +153,7 @@ internal class Line(
         owner.ended(this, EndedCall(reason, record, error, moved))
     }
 
-    /** A device with an earlier release of the library has no leg, and a node of an earlier release shows none. */
+    /** A leg is optional in the API, so the device that has taken the call may have none. */
     private fun isReplaced(own: Invitation) = if (own.leg != null) own.leg != leg else tag != null && own.deviceTag != tag
 
     private fun encrypt(call: Call) {

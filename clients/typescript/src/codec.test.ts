@@ -20,7 +20,7 @@ async function call({ room: more = {}, choice = {} as CodecOptions, publish = {}
   const attributes: Record<string, string> = {}
   const stats = { read: () => [] as object[] }
   const room = Object.assign(new EventEmitter(), {
-    state: 'connected', isRecording: false, options: {}, serverInfo: { version: '1.13.7' }, remoteParticipants: new Map<string, unknown>(),
+    state: 'connected', isRecording: false, options: {}, remoteParticipants: new Map<string, unknown>(),
     engine: { pcManager: { publisher: { getStats: async () => new Map<string, object>([['codec', { mimeType: 'video/VP9' }], ...stats.read().map((s, i) => [`${i}`, s] as const)]) } } },
     localParticipant: {
       publishTrack, publishOrRepublishTrack: publishTrack, unpublishTrack: async () => undefined, getTrackPublication: () => ({ track }),
@@ -141,10 +141,9 @@ describe("a camera's codec", () => {
     expect(sent).toEqual(['av1'])
   })
 
-  it('is not AV1 in an encrypted call, and VP8 at a node of the last release', async () => {
+  it('is not AV1 in an encrypted call', async () => {
     device({ hardware: ['AV1'] })
     expect((await call()).sent).toEqual(['av1'])
     expect((await call({ room: { hasE2EESetup: true } })).sent).toEqual(['vp9'])
-    expect((await call({ room: { serverInfo: { version: '1.13.3' } } })).sent).toEqual(['vp8'])
   })
 })

@@ -4,7 +4,7 @@
 /** @ts-ignore The SDK is optional, and this comment stays in the package's declarations. */
 import type { LocalTrack, LocalTrackPublication, Participant, Room, Track, TrackPublishOptions } from 'livekit-client'
 import { type CameraCodec, type Capabilities, capabilities, codecs, optionsFor } from './capabilities.js'
-import { republish, takesLayeredSimulcast } from './sdk.js'
+import { republish } from './sdk.js'
 import { clock } from './silence.js'
 
 export interface CodecOptions {
@@ -16,7 +16,7 @@ export interface CodecOptions {
 
 const attribute = 'meridian.codecs'
 const checkEveryMs = 2000
-/** A participant who has announced nothing by then has a plain SDK or an earlier library, and gets VP8. */
+/** A participant who has announced nothing by then has a plain SDK, and gets VP8. */
 const announceWithinMs = 3000
 /** A better codec must be possible for this long, as each change interrupts the video. */
 const upgradeAfterMs = 30_000
@@ -86,7 +86,7 @@ export class CodecChoice {
       const list = p.attributes[attribute]
       return p.permissions?.canSubscribe === false || (!list && now - this.seenAt.get(p)! < announceWithinMs) ? [] : [(list ?? '').split(',')]
     })
-    const possible = (codec: CameraCodec) => codec === 'h264' || (takesLayeredSimulcast(room) && !(codec === 'av1' && room.hasE2EESetup)) // The SDK cannot encrypt AV1.
+    const possible = (codec: CameraCodec) => codec !== 'av1' || !room.hasE2EESetup // The SDK cannot encrypt AV1.
     return this.options.codec ?? can.encodes.find((codec) => possible(codec) && decoded.every((list) => list.includes(codec))) ?? 'vp8'
   }
 
@@ -125,7 +125,7 @@ export class CodecChoice {
     const value = this.can.decodes.join(',')
     if (value === this.announced) return
     this.announced = value
-    void this.room.localParticipant.setAttributes({ [attribute]: value }).catch(() => undefined) // A node of an earlier release refuses it.
+    void this.room.localParticipant.setAttributes({ [attribute]: value }).catch(() => undefined)
   }
 
   /** Gives up a codec whose encoder cannot keep up, or whose decoder makes nothing of what arrives. */

@@ -165,7 +165,7 @@ export class DirectPath {
     const value = this.active ? '1' : ''
     if (state !== 'connected' || value === (this.reported ?? own.attributes[directAttribute] ?? '')) return
     this.reported = value
-    void own.setAttributes({ [directAttribute]: value }).catch(() => undefined) // A node of an earlier release refuses it.
+    void own.setAttributes({ [directAttribute]: value }).catch(() => undefined)
   }
 
   private changed(): void {

@@ -20,7 +20,7 @@ export interface LineDeps extends Pick<EncryptionDeps, 'device' | 'known' | 'req
   ended(end: EndedCall): void
 }
 
-/** How a line begins. id is missing until the mesh has named the call, and leg if an earlier release of the library has taken it. */
+/** How a line begins. id is missing until the mesh has named the call, and leg if the stored call has none. */
 export interface Beginning extends Pick<CurrentCall, 'phase' | 'to' | 'prepare' | 'record' | 'muted'> {
   id?: string
   leg?: string
@@ -150,7 +150,7 @@ export class Line {
     this.deps.ended({ ...end, record: this.record })
   }
 
-  /** A device with an earlier release of the library has no leg, and a node of an earlier release shows none. */
+  /** A leg is optional in the API, so the device that has taken the call may have none. */
   private isReplaced({ leg, device_tag }: Invitation): boolean {
     return leg ? leg !== this.beginning.leg : this.tag !== undefined && device_tag !== this.tag
   }

@@ -96,11 +96,6 @@ export function disable(publication: RemoteTrackPublication): () => void {
   }
 }
 
-/** Reports whether the SDK would send VP9 and AV1 to this server as simulcast (isSVCSimulcastSupportedByServer in src/room/utils.ts). */
-export function takesLayeredSimulcast(room: Room): boolean {
-  return (room.serverInfo?.version ?? '').localeCompare('1.13.6', 'en', { numeric: true }) > 0
-}
-
 /**
  * Publishes one track anew, as republishAllTracks does all. The SDK holds back setCameraEnabled meanwhile, which would otherwise find no camera to
  * turn off.

@@ -6,7 +6,7 @@ export interface Measured {
   jitter_ms: number
   delay_ms: number
   freezes: number
-  /** It is left out if it is 0, because nodes of earlier releases refuse it. */
+  /** Left out if it is 0. */
   bridged_ms?: number
 }
 

@@ -106,7 +106,6 @@ async function network(subject: Subject, report: Report): Promise<void> {
   }
   const [udp, tcp] = await Promise.all([tryPath(url, token, 'udp'), tryPath(url, token, 'tcp')])
   if (!udp.socket && !tcp.socket) {
-    if (await isOlderRelease(url)) return rest(['signal', 'udp', 'tcp'], t('Not tried: this server is of an older release'))
     const refusal = await fetchRefusal([url], token)
     const { title, text } = refusal ? joinProblem(refusal) : { title: t('The browser cannot stay connected to the server'), text: t('Something between you and {host} blocks WebSocket connections, as some company networks and virus scanners do. Try another network, or ask for it to be allowed.', { host: host(url) }) }
     report('signal', bad(title, text))
@@ -129,15 +128,6 @@ async function servers(edges: Edge[]): Promise<Finding> {
   const text = answered.map((trip) => `${trip.region} ${t('{ms} ms', { ms: Math.max(1, Math.round(trip.ms!)) })}`).join(' · ')
   if (answered[0]!.ms! > 300) return note(text, t('Every answer takes long: people will notice a delay. Move closer to your router, or switch a VPN off.'))
   return silent.length > 0 ? note(text, t('No answer from {regions}. Calls go through the others.', { regions: all.format(silent) })) : good(text)
-}
-
-/** Nodes of older releases do not know this path. Newer ones ask for a WebSocket. */
-async function isOlderRelease(url: string): Promise<boolean> {
-  try {
-    return (await fetch(`${url.replace(/^ws/, 'http').replace(/\/*$/, '')}/rtc/check`, { signal: AbortSignal.timeout(4000) })).status === 404
-  } catch {
-    return false
-  }
 }
 
 /** Findings for media over UDP and over TCP. A call needs only one of them. */

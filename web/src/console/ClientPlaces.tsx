@@ -6,7 +6,7 @@ import { Table } from './tables'
 
 const firstRows = 8
 
-export function ClientPlaces({ picture: { places, leftOut, unreported } }: { picture: ClientPicture }) {
+export function ClientPlaces({ picture: { places, leftOut } }: { picture: ClientPicture }) {
   const [all, setAll] = useState(false)
   return (
     <section className="console-card console-places" aria-labelledby="places-title">
@@ -24,8 +24,7 @@ export function ClientPlaces({ picture: { places, leftOut, unreported } }: { pic
       <p className="console-hint">
         {places.length > 0 && 'The slowest come first. RTTs and distances are medians. '}
         {places.some((p) => !p.at) && 'Clients with an unknown location are not on the map: set it in geo.networks. '}
-        {leftOut > 0 && `Smaller locations with ${count(leftOut, 'client')} are left out. `}
-        {unreported.length > 0 && `Missing, because of an older release: the clients of ${unreported.join(', ')}.`}
+        {leftOut > 0 && `Smaller locations with ${count(leftOut, 'client')} are left out.`}
       </p>
     </section>
   )

@@ -105,7 +105,6 @@ export interface NodeView {
   links: LinkView[]
   rooms: RoomHere[]
   rooms_left_out?: number
-  /** Absent if the release of the node does not report them. */
   origins?: Origins
   room?: { participants: Participant[]; participants_left_out?: number; watchers: Record<string, number> }
 }

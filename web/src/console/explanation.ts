@@ -31,7 +31,6 @@ export async function fetchExplanation(token: string, address: string, room: str
   const query = new URLSearchParams({ explain: '1', client_ip: address, ...(room ? { room, ...(project && { project }) } : {}) })
   const answer = await fetchJSON<Explanation>(`v1/edges?${query}`, token, signal, fetcher)
   if (answer.edges.length === 0) throw new FetchError('silent', 'no edge is healthy, so the client gets none')
-  if (!answer.why) throw new FetchError('silent', 'the node that answered has a release that does not explain its choice')
   if (answer.why.client_ip_ignored) {
     throw new FetchError('token', token ? 'the node has ignored the address, because this is not its admin token' : 'the node answers for another address only with its admin token')
   }

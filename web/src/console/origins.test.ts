@@ -19,10 +19,10 @@ describe('where clients come from', () => {
     expect(picture.places.map((p) => [p.name, p.region, p.clients, p.rttMs, p.at])).toEqual([
       ['Egypt, near Cairo', 'me', 1, 172, [31, 30]], ['Egypt, near Cairo', 'eu', 7, 90, [31, 30]], ['Unknown location', 'eu', 2, 0, undefined],
     ])
-    expect(picture).toMatchObject({ leftOut: 5, attributions: ['DB-IP'], unreported: [] })
+    expect(picture).toMatchObject({ leftOut: 5, attributions: ['DB-IP'] })
   })
-  it('tells a node of an older release from one without clients, and from a silent one', () => {
-    expect(clientPicture([node('old'), node('idle', { places: [] }), { id: 'silent' } as MeshNode])).toMatchObject({ places: [], unreported: ['old'] })
+  it('has no place for a node without clients, or a silent one', () => {
+    expect(clientPicture([node('idle', { places: [] }), { id: 'silent' } as MeshNode]).places).toEqual([])
   })
   it.each([
     [{ city: undefined, latitude: -3, longitude: -60, country: 'BR' }, 'Brazil, near 3° S 60° W'],
@@ -37,7 +37,6 @@ describe('the explanation', () => {
   const answering = (body: unknown, status = 200) => (() => Promise.resolve(new Response(JSON.stringify(body), { status }))) as typeof fetch
   it.each([
     [{ edges: [{}], why: { client_ip_ignored: true } }, 200, 'token', /admin token/],
-    [{ edges: [{}] }, 200, 'silent', /release/],
     [{ edges: [] }, 200, 'silent', /no edge is healthy/],
     [{ error: 'client_ip is not an IP address' }, 400, 'silent', /not an IP address/],
   ])('does not show %j', async (body, status, kind, message) => {

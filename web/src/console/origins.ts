@@ -26,8 +26,6 @@ export interface ClientPicture {
   /** The slowest come first. */
   places: ClientPlace[]
   leftOut: number
-  /** Nodes that have answered, but whose release does not report its clients. */
-  unreported: string[]
   attributions: string[]
 }
 
@@ -57,7 +55,6 @@ export function clientPicture(nodes: MeshNode[]): ClientPicture {
   return {
     places: [...places.values()].sort((x, y) => y.rttMs - x.rttMs || y.clients - x.clients || x.id.localeCompare(y.id)),
     leftOut: nodes.reduce((sum, n) => sum + (n.view?.origins?.clients_left_out ?? 0), 0),
-    unreported: nodes.filter((n) => n.view && !n.view.origins).map((n) => n.id),
     attributions: [...new Set(nodes.flatMap((n) => n.view?.origins?.attribution ?? []))],
   }
 }

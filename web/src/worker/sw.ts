@@ -6,7 +6,7 @@ declare const self: ServiceWorkerGlobalScope
 interface Message {
   type: 'ring' | 'answered' | 'ended' | 'missed'
   call_id: string
-  /** The same in a ring and its end. A page, or a node of an earlier release, sends none. */
+  /** The same in a ring and its end. A page sends none. */
   ring_id?: string
   user: string
   caller_name: string

@@ -8,7 +8,7 @@ import 'storage.dart';
 /// The ID that stands for a guest in one call, and the guest's token.
 typedef Guest = ({String user, String token});
 
-/// What a phone needs to return to its call. An earlier release of the library has kept no leg.
+/// What a phone needs to return to its call. Release 0.3 has stored no leg.
 typedef KeptCall = ({String id, String? leg, bool muted, Guest? guest});
 
 final class Device {

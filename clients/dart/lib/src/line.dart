@@ -46,7 +46,7 @@ final class Line {
   Stage stage;
   bool muted;
 
-  /// Is null if an earlier release of the library has taken the call.
+  /// Is null if the stored call has none.
   final String? leg;
 
   /// Is null until the mesh has named the call.
@@ -225,7 +225,7 @@ final class Line {
     _owner.ended(this, EndedCall(reason, record: _record, error: error, moved: moved));
   }
 
-  /// A device with an earlier release of the library has no leg, and a node of an earlier release shows none.
+  /// A leg is optional in the API, so the device that has taken the call may have none.
   bool _isReplaced(Invitation own) => own.leg != null ? own.leg != leg : _tag != null && own.deviceTag != _tag;
 
   void _encrypt(Call record, String user) {

@@ -35,8 +35,7 @@ export const figures: { key: keyof Figures; label: string; text(n: number): stri
   { key: 'pushes', label: 'Pushes', text: amount },
 ]
 
-/** A node of an earlier release leaves out direct_minutes. */
-export const sum = (rows: UsageRow[], key: keyof Figures) => rows.reduce((total, row) => total + (row[key] || 0), 0)
+export const sum = (rows: UsageRow[], key: keyof Figures) => rows.reduce((total, row) => total + row[key], 0)
 
 export const directShare = (rows: UsageRow[]) => `${amount((100 * sum(rows, 'direct_minutes')) / (sum(rows, 'participant_minutes') || 1))} %`
 
