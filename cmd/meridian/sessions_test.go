@@ -16,13 +16,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/report"
 	"github.com/meridian-sfu/meridian/internal/session/verdict"
 	"github.com/meridian-sfu/meridian/node/api"
-	"github.com/meridian-sfu/meridian/services/calls/store"
 	"github.com/meridian-sfu/meridian/tenant/project"
 	"github.com/meridian-sfu/meridian/tenant/token"
 )
@@ -49,15 +49,11 @@ func legOf(who session.Who, began time.Time, length time.Duration, lossy bool) s
 
 // serveSessions serves the API of a node whose database has some legs. It returns a function that runs 'meridian sessions' against it.
 func serveSessions(t *testing.T, legs ...session.Part) func(args ...string) (string, error) {
-	db, err := store.OpenSQLite(t.Context(), filepath.Join(t.TempDir(), "calls.db"))
+	db, err := sqldb.Open(t.Context(), sqldb.Config{File: filepath.Join(t.TempDir(), "calls.db"), Create: true})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = db.Close() })
 	ask := func(ctx context.Context, r *session.Request) (*session.Response, error) {
-		out, err := db.Do(ctx, &store.Request{Project: r.Project, Sessions: r})
-		if err != nil {
-			return nil, err
-		}
-		return out.Sessions, nil
+		return sqldb.Scope{Engine: db, Project: r.Project}.Timelines(ctx, r)
 	}
 	_, err = ask(t.Context(), &session.Request{Write: legs})
 	require.NoError(t, err)

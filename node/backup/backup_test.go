@@ -69,10 +69,12 @@ func rowsOf(t *testing.T, cfg sqldb.Config) string {
 func addUser(t testing.TB, cfg sqldb.Config, user string) {
 	t.Helper()
 	cfg.Create = true
-	db, err := store.Open(t.Context(), cfg)
+	db, err := sqldb.Open(t.Context(), cfg)
 	require.NoError(t, err)
 	visit := session.Part{Leg: session.Leg{Who: session.Who{Identity: mesh.Identity(user)}}, Blocks: []session.Block{{Data: []byte{0, 0xff}}}}
-	_, err = db.Do(t.Context(), &store.Request{Now: time.Now(), Update: &store.Update{User: user}, Sessions: &session.Request{Write: []session.Part{visit}}})
+	_, err = store.On(db).Do(t.Context(), &store.Request{Now: time.Now(), Update: &store.Update{User: user}})
+	require.NoError(t, err)
+	_, err = sqldb.Scope{Engine: db}.Timelines(t.Context(), &session.Request{Write: []session.Part{visit}})
 	require.NoError(t, errors.Join(err, db.Close()))
 }
 

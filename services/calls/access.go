@@ -39,8 +39,8 @@ func callOf(room string) (id string, ok bool) {
 	return id, err == nil && versionOf(parsed) == 7 && parsed.String() == id
 }
 
-// bearerOf describes the bearer of a token who has an identity in the room. Tokens from nodes of earlier releases name their user only in an attribute.
-// A guest may have chosen the attributes as well as the identity.
+// bearerOf describes the bearer of a token who has an identity in the room. A token may name its user only in an
+// attribute. A guest may have chosen the attributes as well as the identity.
 func bearerOf(c *token.Claims, identity mesh.Identity) call.Bearer {
 	b := call.Bearer{Identity: string(identity), Waiting: c.Grant.Hidden && !c.Grant.MaySubscribe(), Chosen: c.Guest != ""}
 	b.Newcomer = c.Participant == "" && !c.Grant.Agent && !c.Grant.Recorder && c.Kind != "agent" && c.Kind != "egress"

@@ -16,8 +16,6 @@ import (
 
 // This file gives package account its rows, and takes all else from a device whose sign-in has ended: its inbox, its pushes and its calls.
 
-var errOldAccountsHost = &Refusal{http.StatusServiceUnavailable, "database_away", "the node with the calls database is of a release without accounts", "upgrade that node"}
-
 var _ account.Store = (*Service)(nil)
 
 // Accounts implements account.Store, for any project.
@@ -30,8 +28,6 @@ func (s *Service) Accounts(ctx context.Context, p mesh.Project, r *account.Reque
 		return nil, errNoDatabase
 	case out.Unconfirmed:
 		return nil, errNoQuorum
-	case out.Accounts == nil:
-		return nil, errOldAccountsHost
 	default:
 		return out.Accounts.Rows, nil
 	}
@@ -62,14 +58,10 @@ func (s *Service) renameAccounts(ctx context.Context, accounts ...*account.Accou
 // Account returns a user's account, or nil if there is none.
 func (s *Service) Account(ctx context.Context, id string) (*account.Account, error) {
 	a, err := s.Realm().Get(ctx, id)
-	if hasNoAccount(err) {
+	if errors.Is(err, account.ErrNoAccount) {
 		err = nil
 	}
 	return a, err
-}
-
-func hasNoAccount(err error) bool {
-	return errors.Is(err, account.ErrNoAccount) || errors.Is(err, errOldAccountsHost)
 }
 
 // prepareAccount makes the user follow a change of the account. A device that signs in again keeps its pushes and its call.
@@ -133,14 +125,11 @@ func (s *Service) Members(ctx context.Context, asker, after string) (*store.Memb
 	if err := user.CheckText("after", after, user.MaxIDBytes); err != nil {
 		return nil, Invalid(err)
 	}
-	switch out, err := s.db.do(ctx, &store.Request{Members: &store.MemberQuery{User: asker, After: after}}); {
-	case err != nil:
+	out, err := s.db.do(ctx, &store.Request{Members: &store.MemberQuery{User: asker, After: after}})
+	if err != nil {
 		return nil, errNoDatabase
-	case out.Members == nil:
-		return nil, errOldAccountsHost
-	default:
-		return out.Members, nil
 	}
+	return out.Members, nil
 }
 
 var errNoPhoto = &Refusal{http.StatusNotFound, "no_photo", "the user has no photo, or does not show it to who asks", "show the name's initials"}

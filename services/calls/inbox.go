@@ -132,7 +132,7 @@ func (dv *delivery) connect(ctx context.Context, who Who, device string) (*Inbox
 	}
 	now := dv.clock.Now()
 	in := &Inbox{dv, inboxState{
-		who: who, device: device, wake: make(chan struct{}, 1), person: p,
+		who: who, device: device, person: p,
 		openedAt: now, heardAt: now, visitAt: now.Add(visitInterval),
 	}}
 	dv.users.addInboxLocked(&in.inboxState)
@@ -226,10 +226,7 @@ func (dv *delivery) deliverLocked(p *person, e *entry, old *call.Record) {
 	}
 }
 
-// Ready has a value when Take may have something new.
-func (in *Inbox) Ready() <-chan struct{} { return in.wake }
-
-// Notify has f called now, and whenever Take may have something new, in place of Ready. f must neither block nor use the service.
+// Notify has f called now, and whenever Take may have something new. f must neither block nor use the service.
 func (in *Inbox) Notify(f func()) {
 	in.dv.mu.Lock()
 	defer in.dv.mu.Unlock()

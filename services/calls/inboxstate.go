@@ -10,11 +10,10 @@ import (
 
 // This file keeps the inboxes of the users in the table. inbox.go opens and reads them.
 
-// inboxState is an Inbox as its person has it. All its fields but the first three are guarded by scope.mu.
+// inboxState is an Inbox as its person has it. All its fields but the first two are guarded by scope.mu.
 type inboxState struct {
 	who    Who
 	device string
-	wake   chan struct{}
 
 	person    *person
 	notify    func() // may be nil
@@ -76,11 +75,6 @@ func (in *inboxState) addLocked(m Message) {
 func (in *inboxState) signal() {
 	if in.notify != nil {
 		in.notify()
-		return
-	}
-	select {
-	case in.wake <- struct{}{}:
-	default:
 	}
 }
 

@@ -33,7 +33,6 @@ var (
 	errNoLink    = refusalOf(call.ErrNoLink)
 	errNotOwner  = &Refusal{http.StatusForbidden, "forbidden", "only the owner of a link changes or withdraws it", "ask the user who made the link"}
 	errManyLinks = &Refusal{http.StatusTooManyRequests, "too_many", fmt.Sprintf("the user has %d links", store.MaxLinks), "withdraw one: DELETE /v1/links/{id}"}
-	errOldLinks  = &Refusal{http.StatusServiceUnavailable, "unavailable", "the node with the calls database runs a release without hosts and admission", "upgrade that node"}
 )
 
 // LinkTerms is what a user says to make a link.
@@ -64,11 +63,6 @@ func checkRules(r *store.LinkRules, owner string) error {
 		r.Hosts = withoutOwner.Apply(r.Hosts)
 	}
 	return nil
-}
-
-// follows reports whether a link has the rules that were asked for.
-func follows(l *store.Link, r store.LinkRules) bool {
-	return (r.Hosts == nil || slices.Equal(l.Hosts.All(), r.Hosts)) && (r.Admission == "" || r.Admission == cmp.Or(l.Admission, store.AdmitHosts))
 }
 
 // linkPrefix precedes the random part of a code, so that a request without a token finds the project. The default project has none.
@@ -143,9 +137,7 @@ func (s *Service) CreateLink(ctx context.Context, who Who, t LinkTerms) (*store.
 		return nil, refusalOf(call.ErrKeyReused)
 	}
 	stored := &found.Links[n]
-	if stored.ID == l.ID && !follows(stored, store.LinkRules{Hosts: l.Hosts.All(), Admission: l.Admission}) {
-		err = errOldLinks
-	} else if stored.Call != "" {
+	if stored.Call != "" {
 		_, err = s.decider.decide(ctx, command{Call: stored.Call, Verb: addLink, User: who.User, Link: stored.ID, Title: stored.Title})
 	}
 	if err != nil {
@@ -174,8 +166,6 @@ func (s *Service) ChangeLink(ctx context.Context, user, id string, rules store.L
 		return nil, errListFull(found.Full, store.MaxLinkHosts)
 	case !rules.EditHosts.HoldsIn(found.Links[0].Hosts.All()):
 		return nil, errOldLists
-	case !follows(&found.Links[0], rules):
-		return nil, errOldLinks
 	case found.Unconfirmed:
 		return nil, errNoQuorum
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/services/calls/call"
 	"github.com/meridian-sfu/meridian/services/calls/store"
 	"github.com/meridian-sfu/meridian/services/calls/user"
+	"github.com/meridian-sfu/meridian/tenant/account"
 )
 
 // Profile returns a user from the database, with the user's consents.
@@ -70,7 +71,7 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	accounts := s.Realm() // Its tokens would make the user again.
 	accounts.Prepare = nil
 	hadAccount := accounts.Delete(ctx, id)
-	if hadAccount != nil && !hasNoAccount(hadAccount) {
+	if hadAccount != nil && !errors.Is(hadAccount, account.ErrNoAccount) {
 		return nil, hadAccount
 	}
 	receipt := &Erasure{ID: mesh.NewID("ER_"), User: id, Recordings: []string{}, Nodes: []mesh.NodeID{}, Unreached: []mesh.NodeID{}}

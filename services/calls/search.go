@@ -17,10 +17,9 @@ const (
 	searchPeriod = time.Minute
 )
 
-var (
-	errManySearches = &Refusal{http.StatusTooManyRequests, "too_many", "the user searches more than 60 times a minute", "wait a moment"}
-	errOldHost      = &Refusal{http.StatusServiceUnavailable, "database_away", "the node with the calls database is of a release that cannot search", "upgrade that node"}
-)
+var errManySearches = &Refusal{
+	http.StatusTooManyRequests, "too_many", "the user searches more than 60 times a minute", "wait a moment",
+}
 
 // Search returns some of the people whom a user may find by the beginnings of words of their name. Somebody who has
 // signed in with a passkey also finds the other members.
@@ -39,8 +38,6 @@ func (s *Service) Search(ctx context.Context, who Who, name string) (*store.Foun
 	found, err := s.db.do(ctx, &store.Request{Search: &store.Search{User: asker, Words: words, Directory: s.cfg.Directory, Members: who.SignIn != ""}})
 	if err != nil {
 		return nil, errNoDatabase
-	} else if found.Found == nil {
-		return nil, errOldHost
 	}
 	return found.Found, nil
 }

@@ -17,7 +17,7 @@ var (
 	ErrGuestHost   = errors.New("a guest cannot be a host")
 )
 
-// IsHost reports whether a user is a host. The caller always is, also in a call from a node of a release that has no hosts.
+// IsHost reports whether a user is a host. The caller always is, also in a call that was stored without hosts.
 func (c *Call) IsHost(user string) bool {
 	i := c.Of(user)
 	return i != nil && (i.Host || user == c.From)

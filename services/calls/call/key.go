@@ -137,16 +137,6 @@ func (c *Call) HasPublicKeys() bool {
 	return slices.ContainsFunc(c.Invitations, func(i Invitation) bool { return i.PublicKey != "" })
 }
 
-// DropPublicKeys turns the encryption of the call off.
-func (c *Call) DropPublicKeys(now time.Time) {
-	if c.HasPublicKeys() {
-		for n := range c.Invitations {
-			c.Invitations[n].PublicKey = ""
-		}
-		c.noteLater(now)
-	}
-}
-
 // AwaitsKey reports whether the devices encrypt, and have yet to make a key for those who are in the call.
 func (c *Call) AwaitsKey() bool {
 	return c.Key.By == "" && len(c.Outsiders) == 0 && !slices.ContainsFunc(c.Invitations, func(i Invitation) bool { return i.In() && i.PublicKey == "" })

@@ -21,7 +21,6 @@ func TestAskers(t *testing.T) {
 		"a stranger asks":         {func(c *Call) error { return c.Ask("dave", "D", at(3)) }, ErrNotInvited, []Asker{bob, carol}},
 		"one declines":            {func(c *Call) error { return c.Decline("bob", 0, at(3)) }, nil, []Asker{carol}},
 		"cancelled":               {func(c *Call) error { return c.Cancel("alice", 0, at(3)) }, nil, nil},
-		"keys are dropped":        {func(c *Call) error { c.DropPublicKeys(at(3)); return c.Ask("bob", "B", at(4)) }, nil, nil},
 		"answered":                {func(c *Call) error { _ = c.Accept("bob", "", false, at(3)); return c.Ask("carol", "C", at(4)) }, nil, nil},
 		"a key for nobody":        {func(c *Call) error { return c.SetKey("alice", &NewKey{Epoch: 2, Sealed: own}, at(3)) }, nil, unsealed},
 		"the caller's key is new": {func(c *Call) error { c.SetPublicKey("alice", "A2", at(3)); return nil }, nil, unsealed},

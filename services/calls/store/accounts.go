@@ -4,7 +4,7 @@ import (
 	"github.com/meridian-sfu/meridian/tenant/account"
 )
 
-// Accounts is the result of an account.Request. A node of an earlier release answers without it.
+// Accounts is the result of an account.Request.
 type Accounts struct {
 	Rows []account.Row `json:"rows"`
 }

@@ -10,10 +10,8 @@ import (
 
 // This file selects and deletes the rows of one project.
 
-var (
-	errIDTaken     = errors.New("a user that an earlier release has stored in the default project is in the way of this one: erase this one, and try again")
-	errTwoProjects = errors.New("a request and its timelines name different projects")
-)
+var errIDTaken = errors.New("a user that an earlier release has stored in the default project " +
+	"is in the way of this one: erase this one, and try again")
 
 // scope is the tables of calls as one project sees them.
 type scope struct{ sqldb.Scope }

@@ -37,12 +37,18 @@ func partIn(project mesh.Project, person string, after, lasts time.Duration) tim
 	return p
 }
 
+// lifeStep is a request for the tables of calls, and perhaps one for the timelines.
+type lifeStep struct {
+	Request
+	Sessions *timeline.Request
+}
+
 // life returns requests of every kind. The first fills of them put rows into every table, and the others change, read and delete some.
-func life(project mesh.Project) (all []Request, fills int) {
+func life(project mesh.Project) (all []lifeStep, fills int) {
 	apple := &user.Address{Service: "apns", Token: strings.Repeat("ab", 32), VoIPToken: "voip"}
 	first, day := talk(1, "alice", "bob"), 24*time.Hour
 	alice := partIn(project, "alice", 0, 3*time.Hour)
-	all = []Request{
+	all = []lifeStep{
 		{Update: &Update{User: "alice", Change: user.Change{Name: new("Alice")}, Device: "phone", Push: apple}},
 		{Update: &Update{User: "bob", Change: user.Change{Name: new("Bob"), Contacts: &[]string{"alice"}}, Device: "old"}},
 		{Update: &Update{User: "bob", Device: "new", Push: phone}, Now: t0.Add(5 * day)},
@@ -51,7 +57,9 @@ func life(project mesh.Project) (all []Request, fills int) {
 			Qualities: []call.Quality{{Call: first.ID, User: "alice", MOS: 2}, {Call: talk(3, "", "").ID, User: "alice", MOS: 4}},
 			Visits:    []Visit{{User: "alice", Device: "phone", Seen: t0.Add(5 * day), ReadUntil: t0.Add(2 * day)}},
 		}},
-		adding("long", "carol", "", day), adding("short", "carol", "", time.Hour), adding("into", "carol", first.ID, day),
+		{Request: adding("long", "carol", "", day)},
+		{Request: adding("short", "carol", "", time.Hour)},
+		{Request: adding("into", "carol", first.ID, day)},
 		{Links: &LinkRequest{ID: "long", User: "carol", Change: &LinkRules{
 			Hosts: []string{"alice"}, Admission: AdmitUsers,
 		}}},
@@ -59,13 +67,14 @@ func life(project mesh.Project) (all []Request, fills int) {
 			EditHosts: user.ListEdit{Add: []string{"bob"}},
 		}}},
 		{Update: &Update{User: "gone"}, Erase: "gone"},
-		putting(account.Users, account.Row{ID: fmt.Sprintf("id<%s>", project), User: "alice", Version: 1, Joined: true}),
+		{Request: putting(account.Users,
+			account.Row{ID: fmt.Sprintf("id<%s>", project), User: "alice", Version: 1, Joined: true})},
 		{Update: &Update{User: "alice", Photo: &[]byte{0xff, 0xd8, 0}}},
 		{FirstWebPushKey: fmt.Sprintf("key<%s>", project)},
 		{Sessions: &timeline.Request{Write: []timeline.Part{alice, partIn(project, "bob", time.Hour, 0), partIn(project, "carol", day, 0)}}},
 	}
 	fills = len(all)
-	reads := []Request{
+	reads := []lifeStep{
 		{Users: []string{"alice", "bob", "carol"}, Consents: "alice", WebPushKey: true, Statistics: t0, Links: &LinkRequest{User: "carol"}},
 		{Calls: &Query{User: "bob", Limit: 9, Qualities: true}, Links: &LinkRequest{ID: "long"}, Search: &Search{User: "alice", Words: []string{"b"}}},
 		{Calls: &Query{ID: first.ID, Qualities: true}, Search: &Search{User: "nobody", Words: []string{"a"}, Directory: true}},
@@ -81,11 +90,11 @@ func life(project mesh.Project) (all []Request, fills int) {
 		{}, {Person: "alice"}, {Call: "c"}, {Room: alice.Room}, {Sessions: []mesh.ParticipantID{alice.Session}}, {Period: timeline.Period{From: alice.Until}},
 	} {
 		q.Limit, q.Blocks = 9, true
-		reads = append(reads, Request{Sessions: &timeline.Request{Find: &q}})
+		reads = append(reads, lifeStep{Sessions: &timeline.Request{Find: &q}})
 	}
-	reads = append(reads, Request{Sessions: &timeline.Request{Sum: &timeline.Period{}}})
+	reads = append(reads, lifeStep{Sessions: &timeline.Request{Sum: &timeline.Period{}}})
 	all = append(all, reads...)
-	for _, change := range [][]Request{
+	for _, change := range [][]lifeStep{
 		{
 			{Update: &Update{User: "bob", Device: "new", Push: &user.Address{Service: "apns", Token: apple.Token}}, Now: t0.Add(5 * day)},
 			{Update: &Update{User: "bob", Device: "new", Dead: apple.Token}},
@@ -107,10 +116,12 @@ func life(project mesh.Project) (all []Request, fills int) {
 // live executes a step of life, and returns the response without what has to differ between projects.
 func (d db) live(step int) string {
 	requests, _ := life(d.project)
-	out := d.do(requests[step])
-	if out.Sessions != nil {
-		for i := range out.Sessions.Parts {
-			p := &out.Sessions.Parts[i]
+	out := []any{d.do(requests[step].Request)}
+	if r := requests[step].Sessions; r != nil {
+		found := d.timelines(*r)
+		out = append(out, found)
+		for i := range found.Parts {
+			p := &found.Parts[i]
 			require.Equal(d.t, d.project.Room("standup"), p.Room)
 			p.Room = ""
 		}
@@ -185,10 +196,10 @@ func TestDeletionLeavesNoRowAndTakesNoOther(t *testing.T) {
 		}
 		require.Equal(t, others, d.dumped())
 
-		for _, r := range []Request{{DeleteProject: true}, {Sessions: &timeline.Request{Delete: true}}} {
-			_, err := d.Do(t.Context(), &r)
-			require.ErrorIs(t, err, sqldb.ErrDeleteDefault)
-		}
+		_, err := d.Do(t.Context(), &Request{DeleteProject: true})
+		require.ErrorIs(t, err, sqldb.ErrDeleteDefault)
+		_, err = d.scope().Timelines(t.Context(), &timeline.Request{Delete: true})
+		require.ErrorIs(t, err, sqldb.ErrDeleteDefault)
 	})
 }
 
@@ -201,10 +212,8 @@ func TestTimelinesAreFoundAndDeletedOnlyInTheirProject(t *testing.T) {
 			require.Empty(t, d.in(project).find(timeline.Query{Room: other.Room}))
 			require.Empty(t, d.in(project).find(timeline.Query{Person: mesh.Project("b").Qualify("alice")}))
 		}
-		_, err := d.Do(t.Context(), &Request{Project: "a", Sessions: &timeline.Request{Sum: &timeline.Period{}}})
-		require.ErrorIs(t, err, errTwoProjects)
 
-		require.False(t, d.in("b").do(Request{Sessions: &timeline.Request{Delete: true}}).Sessions.More)
+		require.False(t, d.in("b").timelines(timeline.Request{Delete: true}).More)
 		require.Equal(t, []timeline.Part{own}, d.in("a").find(timeline.Query{Blocks: true}))
 		require.Equal(t, []int{1, 1}, []int{d.rows("session_legs"), d.rows("session_blocks")})
 	})
@@ -295,9 +304,10 @@ func TestProjectReadsNoOtherRows(t *testing.T) {
 	var plans []string
 	d.engine = explaining{d.engine, "", &plans}
 	requests, _ := life(d.project)
-	for _, r := range append(requests, Request{DeleteProject: true}) {
-		d.do(r)
+	for step := range requests {
+		d.live(step)
 	}
+	d.do(Request{DeleteProject: true})
 	require.NotEmpty(t, plans)
 	for _, plan := range plans {
 		if strings.Contains(plan, "COVERING INDEX users_project (project>?)") { // It reads one entry.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	timeline "github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/services/calls/call"
 	"github.com/meridian-sfu/meridian/services/calls/user"
 	"github.com/meridian-sfu/meridian/tenant/account"
@@ -41,10 +40,6 @@ type Request struct {
 	Expire     *Retention `json:"expire,omitempty"`    // → More
 	Statistics time.Time  `json:"statistics,omitzero"` // of the calls since then → Statistics
 
-	Sessions *timeline.Request `json:"sessions,omitempty"` // → Sessions. It must have the same Project.
-
-	Usage *sqldb.UsageRequest `json:"usage,omitempty"` // → Usage. A request with it asks for nothing else.
-
 	// DeleteProject deletes some of the project's rows, except its usage (→ More). It is refused for the default project.
 	DeleteProject bool `json:"delete_project,omitempty"`
 }
@@ -75,29 +70,16 @@ type Response struct {
 	Widened  bool `json:"widened,omitzero"`  // the Update has shortened a block list, or ended "do not disturb"
 	// Unconfirmed is set by the node with the SQLite file: the request is done, but a copy of the file from before would not be refused yet.
 	Unconfirmed bool `json:"unconfirmed,omitzero"`
-
-	Sessions *timeline.Response   `json:"sessions,omitempty"`
-	Usage    *sqldb.UsageResponse `json:"usage,omitempty"`
 }
 
 // Do executes a request. An empty one tests the connection.
 //
 // With PostgreSQL, Users, Calls, Consents, Statistics and a Journal take one round trip, and an Update takes two, with all that the request reads.
 func (s *Store) Do(ctx context.Context, r *Request) (*Response, error) {
-	if r.Sessions != nil && r.Sessions.Project != r.Project {
-		return nil, errTwoProjects
-	}
-	if r.Usage != nil {
-		used, err := sqldb.Usage(ctx, s.engine, r.Usage)
-		if err != nil {
-			return nil, err
-		}
-		return &Response{Usage: used}, nil
-	}
 	out, sc := new(Response), scope{sqldb.Scope{Engine: s.engine, Project: r.Project}}
 	k, user := r.kind()
 	sweeps := r.Search != nil || r.Erase != "" || r.Delist != nil || r.Expire != nil || !r.Statistics.IsZero() ||
-		r.Sessions != nil || r.DeleteProject
+		r.DeleteProject
 	if k != sqldb.KindLookUp || len(r.Users) > 0 || r.Calls != nil || !sweeps {
 		if err := sc.do(ctx, k, user, func(s *session) error { return s.request(r, out) }); err != nil {
 			return nil, err
@@ -125,12 +107,6 @@ func (s *Store) Do(ctx context.Context, r *Request) (*Response, error) {
 	}
 	if !r.Statistics.IsZero() {
 		if err := sc.do(ctx, sqldb.KindScan, "", func(s *session) error { return s.statistics(r.Statistics, out) }); err != nil {
-			return nil, err
-		}
-	}
-	if r.Sessions != nil {
-		var err error
-		if out.Sessions, err = sc.Timelines(ctx, r.Sessions); err != nil {
 			return nil, err
 		}
 	}

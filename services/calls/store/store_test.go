@@ -32,13 +32,14 @@ func (d db) do(r Request) *Response {
 	if r.Now.IsZero() {
 		r.Now = t0
 	}
-	if r.Project = d.project; r.Sessions != nil {
-		r.Sessions.Project = d.project
-	}
+	r.Project = d.project
 	out, err := d.Do(d.t.Context(), &r)
 	require.NoError(d.t, err)
 	return out
 }
+
+// scope returns the project's rows in the tables that package sqldb serves itself.
+func (d db) scope() sqldb.Scope { return sqldb.Scope{Engine: d.engine, Project: d.project} }
 
 func (d db) exec(statement string) {
 	d.t.Helper()

@@ -38,16 +38,24 @@ func part(person string, after, lasts time.Duration) timeline.Part {
 	return p
 }
 
+func (d db) timelines(r timeline.Request) *timeline.Response {
+	d.t.Helper()
+	r.Project = d.project
+	out, err := d.scope().Timelines(d.t.Context(), &r)
+	require.NoError(d.t, err)
+	return out
+}
+
 func (d db) write(parts ...timeline.Part) {
 	d.t.Helper()
-	require.NotNil(d.t, d.do(Request{Sessions: &timeline.Request{Write: parts}}).Sessions)
+	require.NotNil(d.t, d.timelines(timeline.Request{Write: parts}))
 }
 
 // find returns all pages of a query.
 func (d db) find(q timeline.Query) (all []timeline.Part) {
 	d.t.Helper()
 	for q.Limit = cmp.Or(q.Limit, timeline.MaxLegs); ; {
-		page := d.do(Request{Sessions: &timeline.Request{Find: &q}}).Sessions
+		page := d.timelines(timeline.Request{Find: &q})
 		require.LessOrEqual(d.t, len(page.Parts), q.Limit)
 		require.True(d.t, len(page.Parts) > 0 || q.After == nil, "a page that More has announced is not empty")
 		if all = append(all, page.Parts...); !page.More {
@@ -88,7 +96,7 @@ func TestNoLegBlocksItsBatch(t *testing.T) {
 		}
 		require.Empty(t, d.find(timeline.Query{Person: "a"}))
 		for _, q := range []timeline.Query{{}, {Limit: timeline.MaxLegs + 1}, {Limit: 1, Sessions: make([]mesh.ParticipantID, timeline.MaxLegs+1)}} {
-			_, err := d.Do(t.Context(), &Request{Sessions: &timeline.Request{Find: &q}})
+			_, err := d.scope().Timelines(t.Context(), &timeline.Request{Find: &q})
 			require.ErrorContains(t, err, "1 to 500")
 		}
 	})
@@ -165,7 +173,7 @@ func TestFindAndSumAgreeWithAScan(t *testing.T) {
 					want = append(want, g)
 				}
 			}
-			require.Equal(t, want, d.do(Request{Sessions: &timeline.Request{Sum: &period}}).Sessions.Groups, "%+v", period)
+			require.Equal(t, want, d.timelines(timeline.Request{Sum: &period}).Groups, "%+v", period)
 		}
 	})
 }
@@ -175,13 +183,13 @@ func TestSumGivesStaleLegs(t *testing.T) {
 	want := slices.DeleteFunc(slices.Clone(legs), func(p timeline.Part) bool { return p.Reason != "" || !p.Until.Before(before) })
 	engines(t, func(t *testing.T, d db) {
 		d.write(legs...)
-		require.Empty(t, d.do(Request{Sessions: &timeline.Request{Sum: new(timeline.Period)}}).Sessions.Parts)
-		sum := Request{Sessions: &timeline.Request{Sum: new(timeline.Period), StaleBefore: before}}
-		got := d.do(sum).Sessions
+		require.Empty(t, d.timelines(timeline.Request{Sum: new(timeline.Period)}).Parts)
+		sum := timeline.Request{Sum: new(timeline.Period), StaleBefore: before}
+		got := d.timelines(sum)
 		require.ElementsMatch(t, want, got.Parts)
 
 		d.exec(`UPDATE session_legs SET details = replace(details, ',false]', ']')`) // as an earlier release writes them
-		old := d.do(sum).Sessions
+		old := d.timelines(sum)
 		require.Equal(t, got.Groups, old.Groups)
 		require.ElementsMatch(t, want, old.Parts)
 	})
@@ -191,7 +199,7 @@ func TestSumBoundsItsGroups(t *testing.T) {
 	d := sqlite(t, filepath.Join(t.TempDir(), "calls.db"))
 	d.exec(fmt.Sprintf(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d)
 		INSERT INTO session_legs SELECT x'', i, x'', x'', NULL, NULL, '["eu","","js","' || i || '"]', '', 1, i, NULL, 1, 0, 0, 0, '' FROM n`, sqldb.MaxGroups+3))
-	groups := d.do(Request{Sessions: &timeline.Request{Sum: &timeline.Period{}}}).Sessions.Groups
+	groups := d.timelines(timeline.Request{Sum: &timeline.Period{}}).Groups
 	require.Len(t, groups, sqldb.MaxGroups+1)
 	require.Equal(t, timeline.Group{Legs: 3, Totals: timeline.Totals{MeasuredMs: 3}}, groups[0])
 }
@@ -209,7 +217,7 @@ func TestBlocksOfAPeriodFitIntoAnAnswer(t *testing.T) {
 		}
 		d.write(large...)
 		q := timeline.Query{Person: "bob", Limit: 9, Blocks: true}
-		page := d.do(Request{Sessions: &timeline.Request{Find: &q}}).Sessions
+		page := d.timelines(timeline.Request{Find: &q})
 		require.Equal(t, []any{2, true}, []any{len(page.Parts), page.More})
 		require.True(t, sqldb.Encode(large) == sqldb.Encode(d.find(q)))
 	})
@@ -219,7 +227,7 @@ func TestLegThatNoAnswerCarriesIsRefused(t *testing.T) {
 	d := sqlite(t, filepath.Join(t.TempDir(), "calls.db"))
 	d.write(part("bob", 0, timeline.BlockSpan))
 	d.exec(fmt.Sprintf(`UPDATE session_blocks SET data = zeroblob(%d)`, sqldb.MaxLegBytes/2))
-	_, err := d.Do(t.Context(), &Request{Sessions: &timeline.Request{Find: &timeline.Query{Limit: 1, Blocks: true}}})
+	_, err := d.scope().Timelines(t.Context(), &timeline.Request{Find: &timeline.Query{Limit: 1, Blocks: true}})
 	require.ErrorIs(t, err, sqldb.ErrLegTooLarge)
 	require.Len(t, d.find(timeline.Query{Blocks: true, Period: timeline.Period{To: t0.Add(time.Minute)}})[0].Blocks, 1)
 }
@@ -235,7 +243,7 @@ func TestTimelinesExpire(t *testing.T) {
 		d.write(parts...)
 		for more := true; more; {
 			before := d.rows("session_legs") + d.rows("session_blocks")
-			more = d.do(Request{Sessions: &timeline.Request{Expire: t0.Add(limit)}}).Sessions.More
+			more = d.timelines(timeline.Request{Expire: t0.Add(limit)}).More
 			require.LessOrEqual(t, before-d.rows("session_legs")-d.rows("session_blocks"), 2*sqldb.TimelineRows)
 		}
 		lasting.Blocks = lasting.Blocks[limit/timeline.BlockSpan-1:]
@@ -333,7 +341,7 @@ func TestTimelinesAreReadByIndexes(t *testing.T) {
 		}
 		for _, q.After = range []*timeline.Position{nil, {Began: t0.Add(13 * time.Hour), Session: "b"}} {
 			plans = nil
-			d.do(Request{Sessions: &timeline.Request{Find: &q}})
+			d.timelines(timeline.Request{Find: &q})
 			require.GreaterOrEqual(t, len(plans), len(want))
 			for i, plan := range plans {
 				require.Contains(t, plan, want[i%len(want)], "%+v", q)
@@ -341,7 +349,10 @@ func TestTimelinesAreReadByIndexes(t *testing.T) {
 		}
 	}
 	plans = nil
-	d.do(Request{Sessions: &timeline.Request{Find: &timeline.Query{Room: "r", Limit: 1, Blocks: true}, Sum: &timeline.Period{}, Expire: t0.Add(2 * time.Hour)}})
+	d.timelines(timeline.Request{
+		Find: &timeline.Query{Room: "r", Limit: 1, Blocks: true},
+		Sum:  &timeline.Period{}, Expire: t0.Add(2 * time.Hour),
+	})
 	d.do(Request{Erase: "bob"})
 	require.NotEmpty(t, plans)
 	for _, plan := range plans {

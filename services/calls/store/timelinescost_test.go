@@ -83,7 +83,7 @@ func bytesPerHour(t testing.TB, cfg sqldb.Config, sessions int) int64 {
 				write.Write, written = append(write.Write, p), append(written, logs[i])
 			}
 		}
-		_, err := s.Do(t.Context(), &Request{Sessions: &write})
+		_, err := db{Store: s}.scope().Timelines(t.Context(), &write)
 		require.NoError(t, err)
 		for i, p := range write.Write {
 			written[i].Stored(p)
@@ -92,9 +92,10 @@ func bytesPerHour(t testing.TB, cfg sqldb.Config, sessions int) int64 {
 			size()
 		}
 	}
-	found, err := s.Do(t.Context(), &Request{Sessions: &timeline.Request{Find: &timeline.Query{Limit: 1, Blocks: true}}})
+	first := &timeline.Query{Limit: 1, Blocks: true}
+	found, err := db{Store: s}.scope().Timelines(t.Context(), &timeline.Request{Find: first})
 	require.NoError(t, err)
-	require.Len(t, timeline.Read(found.Sessions.Parts)[0].Samples, steps)
+	require.Len(t, timeline.Read(found.Parts)[0].Samples, steps)
 	return (size() - empty) / int64(sessions)
 }
 
@@ -158,10 +159,10 @@ func BenchmarkMillionSessions(b *testing.B) {
 				stop := watchLookUps(b, s)
 				for b.Loop() {
 					asked, began := request(), time.Now()
-					out, err := s.Do(b.Context(), &Request{Sessions: &asked})
+					out, err := db{Store: s}.scope().Timelines(b.Context(), &asked)
 					slowest = max(slowest, time.Since(began))
 					require.NoError(b, err)
-					require.True(b, len(asked.Write)+len(out.Sessions.Parts)+len(out.Sessions.Groups) > 0 || out.Sessions.More)
+					require.True(b, len(asked.Write)+len(out.Parts)+len(out.Groups) > 0 || out.More)
 				}
 				b.ReportMetric(slowest.Seconds()*1000, "slowest-ms")
 				stop()

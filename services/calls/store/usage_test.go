@@ -20,7 +20,11 @@ func TestUsageBearsRepetitionsAndFolding(t *testing.T) {
 				},
 			}
 		}
-		ask := func(r sqldb.UsageRequest) []sqldb.UsageRow { return d.do(Request{Usage: &r}).Usage.Sums }
+		ask := func(r sqldb.UsageRequest) []sqldb.UsageRow {
+			out, err := sqldb.Usage(t.Context(), d.engine, &r)
+			require.NoError(t, err)
+			return out.Sums
+		}
 		ask(sqldb.UsageRequest{Write: []sqldb.UsageRow{
 			row(first, "acme", "a", 1), row(first, "acme", "b", 10), row(first, "", "a", 7),
 		}})

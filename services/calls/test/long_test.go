@@ -138,6 +138,13 @@ func simulate(t *testing.T, size, regions int) (mean share) {
 		require.NoError(t, err)
 	})
 	expect := func(i int, want call.EventType) {
+		ready := make(chan struct{}, 1)
+		inboxes[i].Notify(func() {
+			select {
+			case ready <- struct{}{}:
+			default:
+			}
+		})
 		for {
 			messages, _ := inboxes[i].Take()
 			for _, got := range messages {
@@ -147,7 +154,7 @@ func simulate(t *testing.T, size, regions int) (mean share) {
 				return
 			}
 			select {
-			case <-inboxes[i].Ready():
+			case <-ready:
 			case <-time.After(patience):
 				t.Errorf("user %d gets no %s", i, want)
 				return
