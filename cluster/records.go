@@ -197,13 +197,6 @@ func (r *Records[V]) Take(from mesh.NodeID, v *V) {
 	}
 }
 
-// Spread sends an own record to the nodes that have become its readers.
-func (r *Records[V]) Spread(key string) {
-	if e := r.byKey[key]; e != nil && e.head.Writer == r.cluster.self {
-		r.spread(e, false)
-	}
-}
-
 // Reply sends a record to a node, which has it before any further version of its own is confirmed. It is for use in Changed.
 func (r *Records[V]) Reply(node mesh.NodeID, key string) {
 	if e := r.byKey[key]; e != nil && node != r.cluster.self {

@@ -97,9 +97,6 @@ func (c *Cluster) Service(name string, limits Limits) *Service {
 	return s
 }
 
-// Cluster returns the cluster of the service.
-func (s *Service) Cluster() *Cluster { return s.cluster }
-
 func (s *Service) handle(method string, unary bool, timeout time.Duration, h Handler) Route {
 	route := Route{Service: s.name, Method: s.prefix + method, Limits: s.limits, Unary: unary, Timeout: timeout}
 	guarded := func(ctx context.Context, peer mesh.NodeID, p Pipe) (err error) {

@@ -59,9 +59,6 @@ type OfferedMedia struct {
 	Track     string // the client's name of the track; unique in the offer
 }
 
-// Sends reports whether the client sends on the m-line.
-func (m OfferedMedia) Sends() bool { return description.Section{Direction: m.Direction}.Sends() }
-
 // ReadOffer returns the m-lines of an offer. It returns an error if the offer is invalid.
 func ReadOffer(text string) ([]OfferedMedia, error) {
 	offer, err := description.Parse(text)

@@ -16,9 +16,6 @@ import (
 // Offer lists the addresses to which clients are told to send media. Config.Offer returns it.
 type Offer = transport.Offer
 
-// LeftOut is an address that is not offered to clients.
-type LeftOut = transport.LeftOut
-
 // Wanted is what a client wants of a source it is subscribed to.
 type Wanted = layers.Wanted
 

@@ -81,11 +81,6 @@ func New(cfg Config) (*Bench, error) {
 	return &Bench{cfg: cfg, ca: ca, cpus: runtime.NumCPU(), baselines: make(map[int64]Baseline)}, nil
 }
 
-// Takes estimates how long Run takes for a cell, including its baseline if that is not measured yet.
-func (b *Bench) Takes(c Cell) time.Duration {
-	return b.baselineTakes(c) + time.Duration(len(b.cfg.Contestants))*b.takes(c)
-}
-
 // baselineTakes estimates how long the baseline of a cell takes. It returns 0 if the baseline is known.
 func (b *Bench) baselineTakes(c Cell) time.Duration {
 	b.mu.Lock()
@@ -98,28 +93,6 @@ func (b *Bench) baselineTakes(c Cell) time.Duration {
 
 func (b *Bench) takes(c Cell) time.Duration {
 	return 1200*time.Millisecond + 8*c.RTT + b.cfg.Warmup + c.Duration + straggle // connecting takes round trips
-}
-
-// Run measures a cell with every contestant, and repeats the trials that the machine disturbed. A contestant that fails has the
-// error in its outcome, and the others still run. Run returns an error only if ctx ends, or if the cell or the machine cannot be
-// measured.
-func (b *Bench) Run(ctx context.Context, cell Cell, progress Progress) (Result, error) {
-	if progress == nil {
-		progress = func(string, time.Duration) {}
-	}
-	res, err := b.once(ctx, cell, progress)
-	if err != nil {
-		return Result{}, rootCause(ctx, err)
-	}
-	return res, rootCause(ctx, b.again(ctx, &res, progress))
-}
-
-// rootCause returns ctx's error instead of err once ctx has ended: the processes then failed because of it.
-func rootCause(ctx context.Context, err error) error {
-	if err != nil && ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return err
 }
 
 // once measures every contestant once.

@@ -292,3 +292,30 @@ func TestTableAndFigure(t *testing.T) {
 	}
 	require.NoError(t, WriteFigure(io.Discard, nil))
 }
+
+// Takes estimates how long Run takes for a cell, including its baseline if that is not measured yet.
+func (b *Bench) Takes(c Cell) time.Duration {
+	return b.baselineTakes(c) + time.Duration(len(b.cfg.Contestants))*b.takes(c)
+}
+
+// Run measures a cell with every contestant, and repeats the trials that the machine disturbed. A contestant that fails has the
+// error in its outcome, and the others still run. Run returns an error only if ctx ends, or if the cell or the machine cannot be
+// measured.
+func (b *Bench) Run(ctx context.Context, cell Cell, progress Progress) (Result, error) {
+	if progress == nil {
+		progress = func(string, time.Duration) {}
+	}
+	res, err := b.once(ctx, cell, progress)
+	if err != nil {
+		return Result{}, rootCause(ctx, err)
+	}
+	return res, rootCause(ctx, b.again(ctx, &res, progress))
+}
+
+// rootCause returns ctx's error instead of err once ctx has ended: the processes then failed because of it.
+func rootCause(ctx context.Context, err error) error {
+	if err != nil && ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return err
+}

@@ -1,7 +1,7 @@
 // Package trunk measures what a link between two nodes delivers over an emulated long path, compared with a plain QUIC connection
 // and plain UDP over the same path.
 //
-//	Bench.Run ──starts──▶ sender process             path emulator          receiver process
+//	RunAll ─────starts──▶ sender process             path emulator          receiver process
 //	   │ watchdog         workload ─▶ contestant ═══▶ (testnet.Shaper: ═══▶ contestant ─▶ meter
 //	   │                      ▲       (cascade,        delay, loss, rate;
 //	   │                      │        quic, udp)      counts)   │ both directions
@@ -16,7 +16,7 @@
 //
 // # Entry points
 //
-//   - New, Bench.Run: one cell; Matrix and Bench.RunAll: many.
+//   - New, Matrix and Bench.RunAll.
 //   - Node: the node processes; a program with this package calls it when it is started by Config.Command.
 //   - StartLive: Meridian's link alone, between processes that the caller places; bench/fairness uses it.
 //   - WriteTable, WriteFigure: results as Markdown and as SVG. Results themselves are JSON, where the path emulator is called ocean.

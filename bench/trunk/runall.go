@@ -18,7 +18,8 @@ func (c Cell) weight() float64 { return 0.07 + float64(c.Rate)/65e6 }
 
 // RunAll measures cells, the most demanding first and several at a time, while half of the machine stays idle. Then it repeats the
 // trials that the machine disturbed, one at a time. It calls each with a cell's index and result when it is ready, and again with a
-// better result after a repeated trial. Calls of progress and each do not overlap. RunAll returns the first error of Run.
+// better result after a repeated trial. Calls of progress and each do not overlap.
+// It fails only if ctx ends, or if a cell or the machine cannot be measured.
 func (b *Bench) RunAll(ctx context.Context, cells []Cell, progress Progress, each func(int, Result)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

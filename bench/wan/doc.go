@@ -11,7 +11,7 @@
 // Available says why it cannot work here. Up makes hosts and links; Set, SetPair, Block, Unblock, Partition, Heal and Readdress
 // change them while it runs, with the semantics of testnet.Switch; Stats, Tap and CPU tell what happened and what it cost;
 // Close ends what runs in the hosts and removes them. Host.Command starts a process inside a host, Host.Do opens
-// sockets there for this process, Host.DialContext serves an http.Transport. Sweep removes what crashed runs left; Up does so too.
+// sockets there for this process, Host.DialContext serves an http.Transport. Up removes what crashed runs left.
 //
 // # Goroutines
 //

@@ -81,10 +81,6 @@ func Up(t Topology) (*Net, error) {
 	return n, nil
 }
 
-// Sweep removes the hosts of runs that ended without Close, and kills the processes in them. It does not touch hosts of running
-// processes.
-func Sweep() error { return netns.Sweep() }
-
 // Host returns the host with this name, or nil.
 func (n *Net) Host(name string) *Host {
 	if i, ok := n.index[name]; ok {

@@ -15,8 +15,6 @@ type run struct {
 	closed     bool
 }
 
-func (r run) packets() int { return (r.end - r.start + r.size - 1) / r.size }
-
 // batch collects encrypted packets back to back. Its buffer is allocated at first use.
 type batch struct {
 	buf  []byte

@@ -437,3 +437,5 @@ func TestDirectGathersDuringWrite(t *testing.T) {
 	}
 	require.Equal(t, want, y.got)
 }
+
+func (r run) packets() int { return (r.end - r.start + r.size - 1) / r.size }

@@ -159,9 +159,9 @@ func TestLegsJoinToOneTimeline(t *testing.T) {
 	require.Len(t, all, 2)
 	first := all[0]
 	require.Equal(t, []any{at(0), at(40), Left, int64(10_000), 2}, []any{first.Began, first.Until, first.Reason, first.Totals.MeasuredMs, len(first.Samples)})
-	for seconds, node := range map[float64]mesh.NodeID{-1: "a", 0: "a", 19.9: "a", 20: "b", 99: "b"} {
-		require.Equal(t, node, first.StayAt(at(seconds)).Node, "at %v", seconds)
-	}
+	require.Len(t, first.Stays, 2)
+	require.Equal(t, []any{mesh.NodeID("a"), at(0)}, []any{first.Stays[0].Node, first.Stays[0].Began})
+	require.Equal(t, []any{mesh.NodeID("b"), at(20)}, []any{first.Stays[1].Node, first.Stays[1].Began})
 }
 
 func TestColumnsOfALaterReleaseAreSkipped(t *testing.T) {

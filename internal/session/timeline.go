@@ -65,9 +65,3 @@ func (t *Timeline) add(p *Part) {
 		t.Samples, t.Events, t.Damaged = append(t.Samples, samples...), append(t.Events, events...), t.Damaged || err != nil
 	}
 }
-
-// StayAt returns the latest stay that had begun at a moment, or else the first.
-func (t *Timeline) StayAt(at time.Time) Stay {
-	i, _ := slices.BinarySearchFunc(t.Stays, at, func(s Stay, at time.Time) int { return cmp.Or(s.Began.Compare(at), -1) })
-	return t.Stays[max(i-1, 0)]
-}

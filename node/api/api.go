@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -62,9 +61,6 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*A
 	}
 	if deps.Allows == nil {
 		deps.Allows = func(context.Context, *token.Claims, token.Use) error { return nil }
-	}
-	if deps.AllowIn == nil && deps.Allow != nil {
-		deps.AllowIn = func(_ mesh.Project, from netip.Addr) error { return deps.Allow(from) }
 	}
 	if deps.Admit == nil {
 		deps.Admit = func(mesh.Project) error { return nil }

@@ -56,9 +56,8 @@ type Deps struct {
 	Remaining func(*token.Claims) *token.Claims
 	// Allows returns why a participant's token does not hold for a use now. The error wraps ErrUnavailable if that may change. Nil: all hold.
 	Allows func(context.Context, *token.Claims, token.Use) error
-	// Allow returns an error for the client if its address has asked for edges or tokens too often. Nil: there is no limit.
-	Allow func(netip.Addr) error
-	// AllowIn takes the place of Allow, and counts for each project apart. A request without a valid token is of the default one.
+	// AllowIn returns an error for the client if its address has asked too often. It counts for each project apart, and
+	// a request without a valid token is of the default one. Nil: there is no limit.
 	AllowIn func(mesh.Project, netip.Addr) error
 	// Edges ranks the nodes for a client. Required.
 	Edges func(context.Context, EdgeQuery) EdgeList

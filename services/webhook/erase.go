@@ -14,11 +14,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// Erase is EraseIn for the default project.
-func (w *Webhooks) Erase(ctx context.Context, user string) (waiting int, err error) {
-	return w.EraseIn(ctx, mesh.DefaultProject, user)
-}
-
 // EraseIn removes all events that wait no longer from this node's disk, and returns the number of a project's waiting events that name a user. These stay
 // until they are delivered, because their receivers rely on them. Copies of other nodes' events are counted there.
 func (w *Webhooks) EraseIn(ctx context.Context, p mesh.Project, user string) (waiting int, err error) {

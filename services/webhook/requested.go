@@ -25,11 +25,6 @@ const (
 
 var errPrivate = errors.New("the URL leads to an address that is not public: add its network to recording.webhook_networks")
 
-// CheckRequested is CheckRequestedBy for the default project.
-func (w *Webhooks) CheckRequested(r Receiver) error {
-	return w.CheckRequestedBy(mesh.DefaultProject, r)
-}
-
 // CheckRequestedBy returns the problem of a receiver that a request names, as far as it shows without a look-up. The address that a name leads to is
 // checked at each connection.
 func (w *Webhooks) CheckRequestedBy(p mesh.Project, r Receiver) error {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/test/support/testbubble"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
@@ -55,13 +56,13 @@ func TestRequestedReceiversAreChecked(t *testing.T) {
 		"http://[::ffff:192.168.0.1]/": "not public", "http://[64:ff9b::a00:1]/": "not public", "http://100.64.0.1/": "not public", "http://0.0.0.0/": "not public",
 		"ftp://app.example.org/": "web server", "https://me:pw@app.example.org/": "user name", "https://h/" + strings.Repeat("x", maxURLBytes): "longer",
 	} {
-		if err := w.CheckRequested(Receiver{url, "app"}); problem == "" {
+		if err := w.CheckRequestedBy(mesh.DefaultProject, Receiver{url, "app"}); problem == "" {
 			require.NoError(t, err, url)
 		} else {
 			require.ErrorContains(t, err, problem, url)
 		}
 	}
-	require.ErrorContains(t, w.CheckRequested(Receiver{"https://app.example.org/x", "old"}), "signing_key")
+	require.ErrorContains(t, w.CheckRequestedBy(mesh.DefaultProject, Receiver{"https://app.example.org/x", "old"}), "signing_key")
 }
 
 // A name may lead anywhere, so the address is checked again at the connection.
@@ -103,7 +104,7 @@ func TestEraseCountsWaitingEventsAndRemovesDeliveredOnes(t *testing.T) {
 			a.Add(Event{ID: body, Room: "r", Body: []byte(body)})
 		}
 		time.Sleep(time.Second)
-		waiting, err := a.Erase(t.Context(), "ada")
+		waiting, err := a.EraseIn(t.Context(), mesh.DefaultProject, "ada")
 		require.NoError(t, err)
 		require.Equal(t, 2, waiting)
 

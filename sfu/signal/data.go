@@ -151,26 +151,6 @@ func setDestinations(p *livekit.DataPacket, u *livekit.UserPacket, identify func
 	return nil
 }
 
-// ServerData builds a message from the server itself, for the given participants or, if there are none, for everyone. Receivers drop a
-// second message with the same nonce. The error wraps ErrDataTooLarge.
-//
-//nolint:staticcheck // older clients know only the deprecated fields
-func ServerData(payload []byte, topic string, reliable bool, destinations []mesh.Identity, nonce []byte) (mesh.DataMessage, error) {
-	to := make([]string, len(destinations))
-	for i, d := range destinations {
-		to[i] = string(d)
-	}
-	u := &livekit.UserPacket{Payload: payload, DestinationIdentities: to, Nonce: nonce}
-	if topic != "" {
-		u.Topic = &topic
-	}
-	p := &livekit.DataPacket{DestinationIdentities: to, Value: &livekit.DataPacket_User{User: u}}
-	if !reliable {
-		p.Kind = livekit.DataPacket_LOSSY
-	}
-	return dataMessage(p, reliable, "")
-}
-
 func dataMessage(p *livekit.DataPacket, reliable bool, sender mesh.ParticipantID) (mesh.DataMessage, error) {
 	b, err := proto.Marshal(p)
 	if err != nil {

@@ -131,22 +131,6 @@ func TestStampDataRefuses(t *testing.T) {
 	require.ErrorIs(t, err, ErrDataNotAllowed)
 }
 
-func TestServerData(t *testing.T) {
-	m, err := ServerData([]byte("hi"), "topic", false, []mesh.Identity{"b", "a"}, []byte{9})
-	require.NoError(t, err)
-	require.Empty(t, m.Sender)
-	require.False(t, m.Reliable)
-	require.Equal(t, []mesh.Identity{"a", "b"}, m.Destinations)
-	p := new(livekit.DataPacket)
-	require.NoError(t, proto.Unmarshal(m.Payload, p))
-	require.True(t, proto.Equal(&livekit.DataPacket{
-		Kind: livekit.DataPacket_LOSSY, DestinationIdentities: []string{"b", "a"},
-		Value: &livekit.DataPacket_User{User: &livekit.UserPacket{Payload: []byte("hi"), Topic: new("topic"), DestinationIdentities: []string{"b", "a"}, Nonce: []byte{9}}},
-	}, p))
-	_, err = ServerData(make([]byte, MaxDataBytes), "", true, nil, nil)
-	require.ErrorIs(t, err, ErrDataTooLarge)
-}
-
 func TestDataSequence(t *testing.T) {
 	raw, err := proto.Marshal(&livekit.DataPacket{Sequence: 70000, ParticipantIdentity: "x", Value: &livekit.DataPacket_User{User: &livekit.UserPacket{Payload: []byte("hi"), Nonce: []byte("n")}}})
 	require.NoError(t, err)

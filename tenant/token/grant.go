@@ -70,8 +70,3 @@ func (g *Grant) MayUpdateOwnMetadata() bool {
 func (g *Grant) MaySubscribeMetrics() bool {
 	return g.CanSubscribeMetrics != nil && *g.CanSubscribeMetrics
 }
-
-// MayManageAgentSession reports whether an agent's session may be controlled; by default no.
-func (g *Grant) MayManageAgentSession() bool {
-	return g.CanManageAgentSession != nil && *g.CanManageAgentSession
-}

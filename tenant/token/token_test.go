@@ -145,7 +145,6 @@ func TestPermissionDefaults(t *testing.T) {
 	require.Equal(t, mesh.Permission{CanSubscribe: true, CanPublishData: true, CanUpdateMetadata: true, CanSubscribeMetrics: true}, p)
 	p = (&Claims{Grant: Grant{CanPublishSources: []string{"hologram"}}}).Permission()
 	require.False(t, p.CanPublish)
-	require.False(t, (&Grant{}).MayManageAgentSession())
 }
 
 // Server SDKs write enumerations in the style of their language, and some claims are written by hand.

@@ -166,3 +166,11 @@ func TestPathLoss(t *testing.T) {
 	loss, burst = p.AtStart(0.001, 1, 1, p.since+startTime)
 	require.Equal(t, []float64{0.001, 1}, []float64{loss, burst})
 }
+
+// symbols returns how many symbols a rung needs for so many packets.
+func (l *Ladder) symbols(rung, packets int) (n int) {
+	for n < MaxSymbols && int(l.minPackets[rung][n]) <= packets {
+		n++
+	}
+	return n
+}

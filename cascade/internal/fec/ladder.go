@@ -75,11 +75,3 @@ func rungOf(left float64) int {
 
 // within reports whether b differs from a by no more than a share of a.
 func within(share, a, b float64) bool { return math.Abs(a-b) <= share*math.Abs(a) }
-
-// symbols returns how many symbols a rung needs for so many packets.
-func (l *Ladder) symbols(rung, packets int) (n int) {
-	for n < MaxSymbols && int(l.minPackets[rung][n]) <= packets {
-		n++
-	}
-	return n
-}

@@ -144,21 +144,3 @@ func (p *Packet) release() {
 		p.Release()
 	}
 }
-
-// PlainAudio returns a packet with the primary block only, as if p had been sent without redundancy. It returns nil if p has no
-// readable redundancy. The caller releases the packet.
-func (p *Packet) PlainAudio() *Packet {
-	primary, payloadType, ok := ParseRED(p.Payload())
-	if !ok {
-		return nil
-	}
-	q := p.pool.GetFor(p.payload + len(primary))
-	n := copy(q.buf, p.buf[:p.payload])
-	q.buf[0] &^= 0x20 // padding
-	q.buf[1] = q.buf[1]&0x80 | payloadType
-	n += copy(q.buf[n:], primary)
-	_ = q.Parse(n) // the header has been parsed before
-	q.Stream, q.ExtSeq, q.ExtTimestamp, q.Arrival = p.Stream, p.ExtSeq, p.ExtTimestamp, p.Arrival
-	q.AudioLevel, q.Withheld, q.Quiet = p.AudioLevel, p.Withheld, p.Quiet
-	return q
-}

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -63,26 +62,6 @@ func redPacket(pool *Pool, payload []byte) *Packet {
 		panic(err)
 	}
 	return p
-}
-
-func TestPlainAudio(t *testing.T) {
-	var pool Pool
-	p := redPacket(&pool, red("new", "old"))
-	p.ExtSeq, p.ExtTimestamp, p.Arrival, p.AudioLevel, p.Withheld, p.Quiet = 1<<16+7, 9, time.Second, 30, 2, true
-	q := p.PlainAudio()
-	require.NotNil(t, q)
-	require.Equal(t, "new", string(q.Payload()))
-	require.Equal(t, []byte{0x55}, q.Extension(1))
-	require.EqualValues(t, 111, q.PayloadType)
-	require.True(t, q.Marker)
-	require.Equal(t, p.SequenceNumber, q.SequenceNumber)
-	require.Equal(t, []any{p.ExtSeq, p.ExtTimestamp, p.Arrival, p.AudioLevel, p.Withheld, p.Quiet},
-		[]any{q.ExtSeq, q.ExtTimestamp, q.Arrival, q.AudioLevel, q.Withheld, q.Quiet})
-	q.Release()
-	p.Release()
-	p = redPacket(&pool, []byte("\xefencrypted"))
-	require.Nil(t, p.PlainAudio())
-	p.Release()
 }
 
 // RFC 2198 §3: the offset of a redundant block has 14 bits, its length 10.

@@ -5,7 +5,7 @@
 // # Entry points
 //
 // [New] takes the function that asks the database. [Reader.List] finds sessions, [Reader.Room] reports on a room, [Reader.Session] on one session,
-// and [Reader.Overview] says what got worse. answers.go has their results.
+// and [Reader.OverviewOf] says what got worse. answers.go has their results.
 //
 // # Goroutines
 //

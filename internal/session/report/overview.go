@@ -42,12 +42,8 @@ const (
 	mosSpread = 0.5
 )
 
-// Overview compares the period of a length that ends now with the one before it. The error may be ErrBusy.
-func (r *Reader) Overview(ctx context.Context, project mesh.Project, length time.Duration, now time.Time) (*Overview, error) {
-	return r.OverviewOf(ctx, []mesh.Project{project}, length, now)
-}
-
-// OverviewOf is Overview for the sum of one or more projects. It takes the turn of the first.
+// OverviewOf compares the period of a length that ends now with the one before it, for the sum of one or more
+// projects. It takes the turn of the first. The error may be ErrBusy.
 func (r *Reader) OverviewOf(ctx context.Context, projects []mesh.Project, length time.Duration, now time.Time) (*Overview, error) {
 	leave, err := reading{r, projects[0]}.enter(ctx)
 	if err != nil {

@@ -23,7 +23,7 @@ func overviewOf(t *testing.T, before, now []session.Group) *Overview {
 	o, err := New(func(_ context.Context, r *session.Request) (*session.Response, error) {
 		require.Contains(t, groups, *r.Sum)
 		return &session.Response{Groups: groups[*r.Sum]}, nil
-	}).Overview(t.Context(), "", time.Hour, t0)
+	}).OverviewOf(t.Context(), []mesh.Project{""}, time.Hour, t0)
 	require.NoError(t, err)
 	return o
 }

@@ -36,7 +36,7 @@ func TestAnswersAreThoseOfTheDefaultProject(t *testing.T) {
 		add(r.Room(t.Context(), project, session.Query{Room: project.Room("r")}, time.Time{}, t0))
 		add(r.Room(t.Context(), project, session.Query{Room: project.Room("empty")}, time.Time{}, t0))
 		add(r.Session(t.Context(), project, "A", session.Period{}))
-		add(r.Overview(t.Context(), project, time.Hour, t0))
+		add(r.OverviewOf(t.Context(), []mesh.Project{project}, time.Hour, t0))
 		text, err := json.Marshal(all)
 		require.NoError(t, err)
 		return string(text)
@@ -56,10 +56,10 @@ func TestProjectLeavesATurnToOthers(t *testing.T) {
 			return new(session.Response), nil
 		})
 		for range maxAtOnce {
-			go func() { _, _ = r.Overview(t.Context(), shop, time.Hour, t0) }()
+			go func() { _, _ = r.OverviewOf(t.Context(), []mesh.Project{shop}, time.Hour, t0) }()
 		}
 		synctest.Wait()
-		_, err := r.Overview(t.Context(), "other", time.Hour, t0)
+		_, err := r.OverviewOf(t.Context(), []mesh.Project{"other"}, time.Hour, t0)
 		require.NoError(t, err)
 	})
 }

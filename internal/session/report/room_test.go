@@ -222,7 +222,7 @@ func TestFewReportsAtOnce(t *testing.T) {
 		synctest.Wait()
 		_, err := r.Room(t.Context(), "", session.Query{Room: "r"}, time.Time{}, t0)
 		require.ErrorIs(t, err, ErrBusy)
-		_, err = r.Overview(t.Context(), "", time.Hour, t0)
+		_, err = r.OverviewOf(t.Context(), []mesh.Project{""}, time.Hour, t0)
 		require.ErrorIs(t, err, ErrBusy)
 
 		go ask() // It waits for its turn.

@@ -179,7 +179,7 @@ func (l *lane) subscribe(r *run) broadcast.Source {
 
 func (l *lane) start(ctx context.Context, r *run) (err error) {
 	if !l.codec.Video() {
-		l.encoder, err = ffmpeg.NewAudioEncoderAt(ctx, l.codec, r.job.AudioKbps, r.sampleRate(l.codec))
+		l.encoder, err = ffmpeg.NewAudioEncoder(ctx, l.codec, r.job.AudioKbps, r.sampleRate(l.codec))
 		return err
 	}
 	settings := ffmpeg.VideoSettings{

@@ -12,8 +12,8 @@ import (
 const (
 	usualIndexBytes = 8 << 10
 	maxCacheBytes   = 16 << 20
-	cacheOverhead   = 256                  // what an entry counts besides its index
-	newestMaxAge    = pollInterval * 4 / 5 // a follower's next poll always finds it too old
+	cacheOverhead   = 256                    // what an entry counts besides its index
+	newestMaxAge    = 200 * time.Millisecond // a reader that polls less often always finds it too old
 )
 
 // indexes reads the indexes of slices. Readers of different files want the same ones at the same time, so it shares requests and

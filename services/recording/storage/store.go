@@ -138,19 +138,6 @@ func (s *Store) Open(ctx context.Context, name string) (File, error) {
 	return f, nil
 }
 
-// Follow reads a file from its start while it grows. Read waits for more bytes, and returns io.EOF once the file is whole. If the
-// writer has died, it waits until somebody calls Salvage. It also waits while the storage is unavailable. Close, from any goroutine,
-// and the end of ctx end the wait. A file that has not begun to arrive is fs.ErrNotExist.
-func (s *Store) Follow(ctx context.Context, name string) (io.ReadCloser, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	f, err := s.Open(ctx, name)
-	if err != nil {
-		cancel()
-		return nil, err
-	}
-	return &follower{ctx: ctx, cancel: cancel, file: f}, nil
-}
-
 // Put stores a whole file. Readers see the former file or the new one, never a mixture. If r fails, nothing is stored. A bucket takes
 // more than 48 GiB only from a reader that tells its size, by a method Size or Stat.
 func (s *Store) Put(ctx context.Context, name string, r io.Reader) error {

@@ -109,13 +109,8 @@ func NewVideoEncoder(ctx context.Context, codec Codec, s VideoSettings) (*Encode
 	return e, err
 }
 
-// NewAudioEncoder starts an encoder of sound that keeps SampleRate.
-func NewAudioEncoder(ctx context.Context, codec Codec, kbps int) (*Encoder, error) {
-	return NewAudioEncoderAt(ctx, codec, kbps, SampleRate)
-}
-
-// NewAudioEncoderAt starts an encoder of sound that resamples its input to a rate in Hz. Opus needs SampleRate.
-func NewAudioEncoderAt(ctx context.Context, codec Codec, kbps, rate int) (*Encoder, error) {
+// NewAudioEncoder starts an encoder of sound that resamples its input to a rate in Hz. Opus needs SampleRate.
+func NewAudioEncoder(ctx context.Context, codec Codec, kbps, rate int) (*Encoder, error) {
 	options := strings.Fields(map[Codec]string{
 		AAC:  "-c:a aac -aac_coder fast -f adts",
 		Opus: "-c:a libopus -frame_duration 20 -compression_level 5 -page_duration 20000 -f ogg",

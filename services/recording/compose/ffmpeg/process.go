@@ -9,9 +9,6 @@ import (
 // ErrMissing reports that there is no usable ffmpeg.
 var ErrMissing = ffmpeg.ErrMissing
 
-// LastLines keeps the end of what a child process writes to its standard error. It is safe for concurrent use.
-type LastLines = ffmpeg.LastLines
-
 // Available reports whether a usable ffmpeg is on PATH. The error wraps ErrMissing.
 func Available() error { return ffmpeg.Available() }
 
