@@ -8,18 +8,26 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/wait"
+	"github.com/meridian-sfu/meridian/node/certificate"
 )
 
 // advertiser publishes the node's addresses and client URL by gossip.
 type advertiser struct {
-	cfg     *Config
-	log     *slog.Logger
-	mesh    *meshnet.Network
-	gossip  *gossip.Gossip
-	servers *clientServers
-	address *publicAddress
+	cfg         *Config
+	log         *slog.Logger
+	mesh        *meshnet.Network
+	gossip      *gossip.Gossip
+	certificate *certificate.Manager // nil without TLS
+	address     *publicAddress
 
 	addressChanged chan struct{} // wakes the reachability monitor
+}
+
+func newAdvertiser(p *process, m *meshLayer, own *certificate.Manager) *advertiser {
+	return &advertiser{
+		cfg: p.cfg, log: p.log, mesh: m.net, gossip: m.gossip, certificate: own, address: m.address,
+		addressChanged: make(chan struct{}, 1),
+	}
 }
 
 // followAddress tells the mesh a new public address. Candidates and TURN read the address whenever a client joins.
@@ -46,7 +54,7 @@ func (ad *advertiser) followAddress() {
 // publishURL publishes the URL for clients by gossip, or an empty one while the node has no valid certificate, for example at its first start.
 func (ad *advertiser) publishURL() {
 	url := ad.address.clientURL()
-	if ad.servers.certificate != nil && ad.servers.certificate.Problem() != "" {
+	if ad.certificate != nil && ad.certificate.Problem() != "" {
 		url = ""
 	}
 	ad.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.ClientURL = url })

@@ -3,11 +3,10 @@ package node
 import (
 	"context"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/backup"
+	"github.com/meridian-sfu/meridian/node/internal/roomsapi"
 	"github.com/meridian-sfu/meridian/sfu/directory"
 	"github.com/meridian-sfu/meridian/tenant/project"
 )
@@ -26,41 +25,41 @@ func (c *Config) Stores() backup.Node {
 	return n
 }
 
-func (n *Node) buildBackups(reg prometheus.Registerer) (err error) {
-	n.backupRooms = backupRooms{projects: n.projects, ownership: n.ownership, directory: n.directory}
-	n.backups = backup.New(n.cfg.Stores(), backup.Deps{
-		Cluster: n.cluster, Database: n.db, Absent: n.members.absentNodes, Rooms: n.backupRooms.list, Reopen: n.backupRooms.reopen,
-		UnstoredCalls: func() int { return n.calls.Database().Waiting },
-		Founded:       raft.Founded, UpdateRecord: records{n.ownership}.Update,
-		Record: func(key string) string { return n.ownership.Record(key).Data },
+func newBackups(l layers) *backup.Service {
+	group := l.mesh.raft
+	rooms := &backupRooms{projects: l.projects, raft: group, directory: l.media.directory}
+	return backup.New(l.cfg.Stores(), backup.Deps{
+		Cluster: l.mesh.cluster, Database: l.services.db, Absent: l.mesh.members.absentNodes,
+		Rooms: rooms.list, Reopen: rooms.reopen,
+		UnstoredCalls: func() int { return l.services.calls.Database().Waiting },
+		Founded:       raft.Founded, UpdateRecord: group.Update,
+		Record: func(key string) string { return group.Record(key).Data },
 		Mesh: func() string {
-			if s := n.ownership.Status(); s.Ready && n.ownership.CaughtUp() {
+			if s := group.Status(); s.Ready && group.CaughtUp() {
 				return s.ClusterID
 			}
 			return ""
 		},
-	}, n.log)
-	n.schedule, err = backup.NewScheduler(n.backups, n.cfg.Backup, n.cfg.Ephemeral, reg)
-	return err
+	}, l.log)
 }
 
 // backupRooms lists the open rooms for a backup, and reopens them after a restore.
 type backupRooms struct {
 	projects  *project.Table
-	ownership *raft.Ownership
+	raft      *raft.Ownership
 	directory *directory.Directory
 }
 
 func (br *backupRooms) list(ctx context.Context) (rooms []mesh.Room, unanswered map[mesh.RoomName]bool, _ error) {
 	unanswered = map[mesh.RoomName]bool{}
-	for _, f := range br.directory.Figures(ctx, roomNames(br.ownership, br.directory)) {
+	for _, f := range br.directory.Figures(ctx, roomsapi.AllNames(br.raft, br.directory)) {
 		rooms, unanswered[f.Room.Name] = append(rooms, f.Room), f.Unanswered
 	}
 	return rooms, unanswered, ctx.Err()
 }
 
 func (br *backupRooms) reopen(ctx context.Context, room mesh.Room) error {
-	if _, open := br.ownership.Lookup(room.Name); open || br.projects.Current().Of(room.Name.Project()).State.Gone() {
+	if _, open := br.raft.Lookup(room.Name); open || br.projects.Current().Of(room.Name.Project()).State.Gone() {
 		return nil
 	}
 	_, err := br.directory.Create(ctx, room)

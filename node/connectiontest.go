@@ -9,11 +9,18 @@ import (
 	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
-var _ signal.Tester = (*Node)(nil)
+// testingJoiner adds connection tests to a joiner.
+type testingJoiner struct {
+	signal.Joiner
+	sfu *sfu.SFU
+}
+
+var _ signal.Tester = testingJoiner{}
 
 // Try implements signal.Tester. The client tests whether its media reaches this node, with a peer connection outside any room.
-func (n *Node) Try(ctx context.Context, offer string, t signal.ConnectionTest) error {
-	endpoint, err := n.sfu.NewEndpoint(sfu.EndpointConfig{ID: mesh.ParticipantID(mesh.NewID("PA_")), SinglePC: true, Protocol: 16}, connectionTestHandler{t})
+func (j testingJoiner) Try(ctx context.Context, offer string, t signal.ConnectionTest) error {
+	ec := sfu.EndpointConfig{ID: mesh.ParticipantID(mesh.NewID("PA_")), SinglePC: true, Protocol: 16}
+	endpoint, err := j.sfu.NewEndpoint(ec, connectionTestHandler{t})
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,9 @@ package node
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/meridian-sfu/meridian/internal/disk"
 )
@@ -27,4 +29,14 @@ func (c *Config) CheckDisks() (problems []error) {
 		problems = append(problems, fmt.Errorf("%s: %w", f.key, err))
 	}
 	return problems
+}
+
+// RecordingsFolder returns the storage of a node for which none is configured.
+func (c *Config) RecordingsFolder() string { return filepath.Join(c.DataDir, "recordings") }
+
+// rollout returns the first line of RolloutFile, or "".
+func (c *Config) rollout() string {
+	text, _ := os.ReadFile(c.RolloutFile)
+	line, _, _ := strings.Cut(string(text), "\n")
+	return line
 }

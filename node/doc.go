@@ -1,26 +1,32 @@
-// Package node assembles a node of the mesh. It creates the components (signalling, rooms, media, links, gossip and so on), connects them,
-// and starts and stops them in order.
+// Package node assembles a node of the mesh: it checks the configuration, builds the parts in order, and starts and
+// stops them.
 //
-//	clients ─ws─▶ signal ─▶ localroom ─┬─▶ sfu ─▶ cascade ─QUIC─▶ other nodes
-//	                                   └─▶ directory ─▶ ownership ─▶ gossip: the members
+//	clients ─ws─▶ signal ─▶ admission ─▶ localroom ─┬─▶ sfu ─▶ cascade ─QUIC─▶ other nodes
+//	                                                └─▶ directory ─▶ raft ─▶ gossip: the members
 //
-// It also contains the jobs that involve several components. Each is a private type that holds its own state and the components it needs,
-// never the Node: admitter admits participants (join.go), edgeSelector ranks edges (edges.go), drainer empties the node before a shutdown
-// (drain.go), statusReporter describes it to operators (status.go), and so on. The fields of Node list them all.
+// Start at assemble.go. It builds these layers, each by its constructor from those before it:
+//
+//	process.go     the configuration, logs and API keys
+//	mesh.go        the mesh network, gossip, cluster, Raft, node certificates, revocations, projects
+//	media.go       rooms, the directory, the cascade, the SFU, TURN, edge selection
+//	names.go       certificates for clients, DNS, the advertised addresses
+//	services.go    webhooks, reloads, readiness, the database, timelines, recordings, calls, broadcasts
+//	entry.go       admission, agents, ingress, signalling, WHIP
+//	operations.go  drain, backups, status, the API
+//	http.go        the HTTP server
+//
+// What involves several components is in packages under internal, none of which imports this one: admission, drain,
+// edge, load, roomsapi, status, and bridge with the adapters between services and rooms. What stays here works on the
+// Config: its validation, reloads, API keys, the public address, and the checks of 'meridian doctor'.
 //
 // # Entry points
 //
 //   - Config, New, Run: a node, from its configuration to its shutdown.
+//   - DryRun, Examine: checks of a configuration, without joining the mesh.
 //
 // # Goroutines
 //
-//   - Run: one per component (meshnet, gossip, ownership, cascade, directory, sfu, signal, HTTP server and others), stopped in the
-//     reverse order of their start.
-//   - loadReporter.run: publishes this node's load by gossip.
-//   - meshObserver.reportFailures: tells the rooms of nodes that fail, with one more goroutine for each that it asks other nodes about.
-//   - drainer.run: while the node drains, asks a few clients per second to move to other nodes.
-//   - edgeMover.run: asks clients to move to edges that are much nearer to them, at most two per second.
-//   - handoff.run: an HTTP server for clients whose signalling another node forwards to this one.
+//   - Run: one for each of assembly.components, stopped in the reverse order of their start.
 //
 // # References
 //

@@ -1,21 +1,28 @@
-// Package node in detail: the reasons for the design of draining and the console, and their known limits.
+// Package node in detail: the cycles among its parts, and known limits.
 //
-// # Draining
+// # Cycles
 //
-//   - Clients that connect to a draining node are forwarded to another node over the mesh: most SDKs know a single URL and ignore the
-//     regions in the leave message, and DNS changes take time to reach clients.
-//   - One client of each room moves at a time, at most five per second, and more only if the deadline requires it.
+// A constructor gets only parts that are complete. Where two parts need each other, the lower one is built without the
+// upper one, and gets it by one call before Run. These are all such calls:
 //
-// # The console
+//	cluster.UseQuorum    Raft asks the cluster who is alive; the cluster reports Raft's quorum
+//	cluster.UseLinks     the cascade carries rooms, which need the cluster; its probes tell the cluster of failures
+//	upstream.Use         the router opens flows of the cascade, which asks it for those that it relays
+//	publicaddr.Use       gossip starts with the stored address; other nodes observe and test the present one
+//	quota.Use            rooms and recordings take places; the quota measures them
+//	db.UseErasures       calls are stored in the database, which drops the timelines of the users they have erased
+//	revocation.OnChange  calls revoke tokens; a revocation ends sessions and calls
+//	recording.Use        calls erase users from recordings; a recorder tells its call that it has come
+//	drain.Handoff.Use    admission hands clients off; those of other nodes go to signalling and WHIP
+//	connectRooms         nearly everything acts on rooms; the rooms ask about participants, and report events
+//	connectPurges        services watch the projects; the registry purges their data
 //
-// The page sends its requests to the node that served it, and that node asks the others. So the admin token is never sent to an address from
-// gossip. Ten consoles open at a node cost as much as one. For each link, the page combines the figures of the sending and the receiving node.
+// Two cycles end at a small value that is built first: drain.State and load.Meter.
 //
 // # Known limits
 //
-//   - After the connection to a node is lost, the streams of the directory and of ownership to it stay open until the idle timeout (10 s).
-//   - No test forces a room to end at the same time as its ownership entry. TestModerationFromAnotherNode does so by chance, under load.
-//   - Nodes do not share the answers for their consoles: each node with an open console asks all others. A console lists at most 200
-//     participants of a room per node, and only counts the others.
-//   - The console shows a link as suspect for a second after 150 ms of silence, which a busy machine can cause by itself.
+//   - After the connection to a node is lost, the streams of the directory and of Raft to it stay open until the idle
+//     timeout (10 s).
+//   - No test forces a room to end at the same time as its ownership entry. TestModerationFromAnotherNode does so by
+//     chance, under load.
 package node

@@ -1,24 +1,19 @@
 package node
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
-	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/internal/status"
 	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
-// sharedDigests has a digest of each setting that must be the same on all nodes. Only nodes get them, because a weak password can be guessed from
-// its digest. Releases compare them, so the text that is hashed for a key must not change.
-type sharedDigests map[string]string
-
-func (c *Config) sharedDigests(keys token.Keys) sharedDigests {
+// sharedDigests hashes the settings that must be the same on all nodes. Releases compare the digests, so the text that
+// is hashed for a key must not change.
+func (c *Config) sharedDigests(keys token.Keys) status.Digests {
 	var receivers []string
 	for _, r := range c.Webhooks {
 		receivers = append(receivers, r.URL+" "+r.Key)
@@ -26,7 +21,7 @@ func (c *Config) sharedDigests(keys token.Keys) sharedDigests {
 	slices.Sort(receivers)
 	rec, oidc, push := &c.Media.Recording, &c.Auth.OIDC, &c.Calls.Push
 	networks, _ := json.Marshal(c.Networks) // plain data
-	all := sharedDigests{}
+	all := status.Digests{}
 	for key, value := range map[string]any{
 		"keys":                   map[string]string(keys),
 		"webhooks":               receivers,
@@ -64,24 +59,4 @@ func (c *Config) sharedDigests(keys token.Keys) sharedDigests {
 		all[key] = hex.EncodeToString(sum[:8])
 	}
 	return all
-}
-
-// findDrift returns the keys on which nodes disagree. A node that does not report a key agrees with all.
-func findDrift(nodes map[mesh.NodeID]sharedDigests) (drift []api.Drift) {
-	groups := map[string]map[string][]mesh.NodeID{}
-	for _, id := range slices.Sorted(maps.Keys(nodes)) {
-		for key, digest := range nodes[id] {
-			if groups[key] == nil {
-				groups[key] = map[string][]mesh.NodeID{}
-			}
-			groups[key][digest] = append(groups[key][digest], id)
-		}
-	}
-	largestFirst := func(a, b []mesh.NodeID) int { return cmp.Or(len(b)-len(a), cmp.Compare(a[0], b[0])) }
-	for _, key := range slices.Sorted(maps.Keys(groups)) {
-		if len(groups[key]) > 1 {
-			drift = append(drift, api.Drift{Key: key, Groups: slices.SortedFunc(maps.Values(groups[key]), largestFirst)})
-		}
-	}
-	return drift
 }

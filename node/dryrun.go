@@ -52,7 +52,7 @@ func DryRun(cfg Config) error {
 	if err != nil {
 		return err
 	}
-	n.unbind()
+	n.closers.close()
 	return nil
 }
 

@@ -23,7 +23,7 @@ import (
 	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
-func benchmarkMesh(b *testing.B, regions ...mesh.Region) (first *Node) {
+func benchmarkMesh(b *testing.B, regions ...mesh.Region) (first *assembly) {
 	dir := b.TempDir()
 	ca, err := meshnet.NewCA("test mesh", time.Hour)
 	require.NoError(b, err)
@@ -47,17 +47,19 @@ func benchmarkMesh(b *testing.B, regions ...mesh.Region) (first *Node) {
 		if c.Mesh.Bootstrap = first == nil; first != nil {
 			c.Mesh.Seeds = []string{first.cfg.Mesh.Listen.String()}
 		}
-		n, err := New(c, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+		a, err := assemble(c, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 		require.NoError(b, err)
 		ctx, cancel := context.WithCancel(context.Background())
 		done := make(chan error)
-		go func() { done <- n.Run(ctx) }()
+		go func() { done <- a.node().Run(ctx) }()
 		b.Cleanup(func() { cancel(); <-done })
 		if first == nil {
-			first = n
+			first = a
 		}
 	}
-	require.Eventually(b, func() bool { return len(first.NotReady()) == 0 && len(first.edges.candidates()) == len(regions) }, time.Minute, 10*time.Millisecond)
+	require.Eventually(b, func() bool {
+		return len(first.services.readiness.Problems()) == 0 && len(first.media.edges.Candidates()) == len(regions)
+	}, time.Minute, 10*time.Millisecond)
 	return first
 }
 
@@ -69,7 +71,7 @@ func BenchmarkEdge(b *testing.B) {
 	for i := uint32(1); len(clients) < 1e6; i++ {
 		x := i * 2654435761 // It visits the networks in no order, as clients do.
 		addr := netip.AddrFrom4([4]byte{byte(x >> 16), byte(x >> 8), byte(x), 1})
-		if _, ok := n.geo.Lookup(addr); ok {
+		if _, ok := n.media.geo.Lookup(addr); ok {
 			clients = append(clients, addr)
 		}
 	}
@@ -78,17 +80,18 @@ func BenchmarkEdge(b *testing.B) {
 			r, _ := http.NewRequestWithContext(b.Context(), http.MethodPost, "/v1/edge", strings.NewReader(`{"room_name":"r","participant_identity":"a"}`))
 			r.RemoteAddr = clients[i%len(clients)].String()
 			w := httptest.NewRecorder()
-			if n.api.Handler().ServeHTTP(w, r); w.Code != http.StatusCreated {
+			if n.ops.api.Handler().ServeHTTP(w, r); w.Code != http.StatusCreated {
 				b.Fatal(w.Body)
 			}
 		}
 	}
 	b.Run("map", run)
-	edges := n.edges.candidates()
+	edges := n.media.edges.Candidates()
 	for _, c := range clients {
-		for _, e := range geo.Rank(n.chooser.Plan(time.Now(), nearest.Request{Client: nearest.Host(c)}, edges).Query, edges)[:nearest.Candidates] {
+		plan := n.media.chooser.Plan(time.Now(), nearest.Request{Client: nearest.Host(c)}, edges)
+		for _, e := range geo.Rank(plan.Query, edges)[:nearest.Candidates] {
 			for range 3 {
-				n.chooser.Learn(time.Now(), nearest.Sample{Client: c, Region: e.Region, RTT: e.ExpectedRTT}, edges)
+				n.media.chooser.Learn(time.Now(), nearest.Sample{Client: c, Region: e.Region, RTT: e.ExpectedRTT}, edges)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"runtime"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/osprocess"
@@ -89,4 +90,9 @@ func (c *Config) collectorClient() *http.Client {
 		return nil
 	}
 	return &http.Client{Transport: c.transport()}
+}
+
+// cpuTimeEach implements localroom.Deps.CPUTime.
+func (c *Config) cpuTimeEach() time.Duration {
+	return c.cpuTime() / time.Duration(runtime.GOMAXPROCS(0))
 }

@@ -3,12 +3,16 @@ package node
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/services/calls"
+	"github.com/meridian-sfu/meridian/services/recording"
+	"github.com/meridian-sfu/meridian/services/webhook"
 )
 
 // This file finishes erasures from their tombstones in Raft: those that came while this node was down or cut off, or
@@ -17,17 +21,26 @@ import (
 
 const erasureInterval = 5 * time.Second
 
-// finishErasures runs until ctx ends. It keeps nothing on disk, and so goes through all tombstones after a start.
-func (n *Node) finishErasures(ctx context.Context) error {
+// eraser removes erased users from this node's files.
+type eraser struct {
+	log        *slog.Logger
+	audit      *audit.Log
+	calls      *calls.Service
+	recordings *recording.Service
+	webhooks   *webhook.Webhooks
+}
+
+// run runs until ctx ends. It keeps nothing on disk, and so goes through all tombstones after a start.
+func (e *eraser) run(ctx context.Context) error {
 	var (
 		tombstones   calls.Tombstones
 		digest, done uint64 // of the tombstones that are known, and of those that the files have got
 		recording    bool   // A recording still has an erased user.
 		logged       logonce.Latest
 	)
-	recordings := n.recordings.NewEraser()
+	recordings := e.recordings.NewEraser()
 	for wait.For(ctx, erasureInterval) {
-		if now := n.calls.Tombstones(); now != tombstones {
+		if now := e.calls.Tombstones(); now != tombstones {
 			tombstones, digest = now, now.Digest()
 		}
 		if digest == 0 || digest == done && !recording {
@@ -35,14 +48,14 @@ func (n *Node) finishErasures(ctx context.Context) error {
 		}
 		var inFiles, inRecordings error
 		if digest != done {
-			if inFiles = n.eraseFromFiles(ctx, tombstones); inFiles == nil {
+			if inFiles = e.eraseFromFiles(ctx, tombstones); inFiles == nil {
 				done = digest
 			}
 		}
 		recording, inRecordings = recordings.Erase(ctx, tombstones.ErasedAt)
 		err := errors.Join(inFiles, inRecordings)
 		if logged.IsNew(err) && ctx.Err() == nil {
-			n.log.Warn("the erasure of a user is not finished on this node, and is tried again", "err", err)
+			e.log.Warn("the erasure of a user is not finished on this node, and is tried again", "err", err)
 		}
 		if err != nil {
 			wait.For(ctx, time.Minute)
@@ -51,7 +64,7 @@ func (n *Node) finishErasures(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) eraseFromFiles(ctx context.Context, tombstones calls.Tombstones) error {
-	_, inWebhooks := n.webhooks.EraseIn(ctx, mesh.DefaultProject, "") // It drops the delivered events of all projects.
-	return errors.Join(n.audit.EraseEarlier(ctx, tombstones.ErasedAt), inWebhooks, n.calls.CompactPending(ctx))
+func (e *eraser) eraseFromFiles(ctx context.Context, tombstones calls.Tombstones) error {
+	_, inWebhooks := e.webhooks.EraseIn(ctx, mesh.DefaultProject, "") // It drops the delivered events of all projects.
+	return errors.Join(e.audit.EraseEarlier(ctx, tombstones.ErasedAt), inWebhooks, e.calls.CompactPending(ctx))
 }

@@ -93,33 +93,35 @@ func Examine(ctx context.Context, cfg Config) []api.Finding {
 	listen := cfg.Mesh.Listen
 	cfg = cfg.isolated(dir)
 	cfg.Mesh.Listen = netip.AddrPortFrom(listen.Addr(), 0)
-	n, err := New(cfg, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	a, err := assemble(cfg, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	if err != nil {
 		o.add(api.CheckReachability, api.FindingProblem, "%v", err)
 		return o.findings
 	}
-	n.mesh.SetResolver(func(id mesh.NodeID) (netip.AddrPort, bool) {
+	a.mesh.net.SetResolver(func(id mesh.NodeID) (netip.AddrPort, bool) {
 		addr, ok := found[id]
 		return addr, ok
 	})
 	running, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	wg.Go(func() { _ = n.mesh.Run(running) })
-	wg.Go(func() { _ = n.cluster.Run(running) })
-	n.servers.http.Handler = n.checker // answers reachability checks only, no clients
-	wg.Go(func() { _ = n.servers.run(running) })
+	wg.Go(func() { _ = a.mesh.net.Run(running) })
+	wg.Go(func() { _ = a.mesh.cluster.Run(running) })
+	a.http.server.Handler = a.mesh.checker // answers reachability checks only, no clients
+	wg.Go(func() { _ = a.http.run(running) })
 	if pc, err := new(net.ListenConfig).ListenPacket(ctx, "udp", listen.String()); err == nil {
 		context.AfterFunc(running, func() { _ = pc.Close() })
-		wg.Go(func() { reachability.Answer(pc, n.checker.Awaits) })
+		wg.Go(func() { reachability.Answer(pc, a.mesh.checker.Awaits) })
 	}
 	if cfg.findsAddress() {
-		_ = n.finder.First(ctx) // The findings have the problem.
-		o.findings = append(o.findings, addressFindings(n.finder.Addresses(), n.finder.Problem())...)
+		_ = a.mesh.address.finder.First(ctx) // The findings have the problem.
+		o.findings = append(o.findings,
+			addressFindings(a.mesh.address.finder.Addresses(), a.mesh.address.finder.Problem())...)
 	}
-	o.findings = append(o.findings, n.prober.examineReachability(ctx, slices.Collect(maps.Keys(found)), n.advertiser.meshAddress())...)
+	o.findings = append(o.findings,
+		a.media.prober.examineReachability(ctx, slices.Collect(maps.Keys(found)), a.names.advertiser.meshAddress())...)
 	stop()
 	wg.Wait()
-	n.unbind()
+	a.closers.close()
 	return o.findings
 }
 

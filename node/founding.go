@@ -25,10 +25,10 @@ const (
 // it remains when an operator moves that folder away.
 func (c *Config) peersFile() string { return filepath.Join(c.DataDir, "peers.json") }
 
-// foundingConfig sets whether the node may found an ownership group, and how long it waits before.
-func (n *Node) foundingConfig(oc *raft.Config) {
-	oc.Bootstrap, oc.BootstrapWait = n.cfg.Mesh.Bootstrap, contactTimeout
-	if n.cfg.Mesh.Profile == gossip.ProfileDev {
+// setFounding sets whether the node may found an ownership group, and how long it waits before.
+func (c *Config) setFounding(oc *raft.Config) {
+	oc.Bootstrap, oc.BootstrapWait = c.Mesh.Bootstrap, contactTimeout
+	if c.Mesh.Profile == gossip.ProfileDev {
 		oc.BootstrapWait = contactTimeoutDev
 	}
 }

@@ -14,9 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/meridian-sfu/meridian/geo/nameserver"
 	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -33,66 +30,52 @@ import (
 // is too long gets a refusal with the cause: net/http hangs up on a client that is still sending its request.
 const maxHeaderBytes = 1 << 20
 
-// clientServers contains the HTTP servers for clients, their certificate, and the DNS server.
-type clientServers struct {
-	http        *http.Server
-	listener    net.Listener
-	plain       net.Listener // plain HTTP in addition to HTTPS; nil unless configured
-	challenges  *certificate.Challenges
-	certificate *certificate.Manager // nil without TLS
-	forOthers   *certificate.Manager // the wildcard certificate, if this node keeps it without using it
-	nameserver  *nameserver.Server   // nil unless configured
-}
-
-// unbind releases the ports of servers that never ran.
-func (s *clientServers) unbind() {
-	for _, l := range []net.Listener{s.listener, s.plain} {
-		if l != nil {
-			_ = l.Close()
-		}
-	}
-	if s.nameserver != nil {
-		_ = s.nameserver.Close()
-	}
+// httpServer serves clients, applications and operators.
+type httpServer struct {
+	server   *http.Server
+	listener net.Listener
 }
 
 // run serves HTTP until ctx ends.
-func (s *clientServers) run(ctx context.Context) error { return serveHTTP(ctx, s.http, s.listener) }
+func (s *httpServer) run(ctx context.Context) error { return serveHTTP(ctx, s.server, s.listener) }
 
-// buildHTTP binds the HTTP port and routes requests to signalling, the API, reachability checks, ACME challenges or the web page.
-func (n *Node) buildHTTP(reg prometheus.Registerer) (err error) {
-	if n.servers.listener, err = n.cfg.listenTCP(n.cfg.HTTP.Listen); err != nil {
-		return fmt.Errorf("node: http.listen: %w (is another program using the port?)", err)
+// newHTTPServer binds the HTTP port and routes requests to signalling, the API, reachability checks, ACME challenges or
+// the web page.
+func newHTTPServer(l layers, server *api.API) (*httpServer, error) {
+	listener, err := l.cfg.listenTCP(l.cfg.HTTP.Listen)
+	if err != nil {
+		return nil, fmt.Errorf("node: http.listen: %w (is another program using the port?)", err)
 	}
-	n.servers.listener = rawtcp.Listen(n.servers.listener)
-	if n.gate != nil && n.cfg.Host == nil {
-		paced, err := overload.Listen(n.servers.listener)
+	l.closers.add(func() error { return listener.Close() }) // with the wrappers that follow
+	listener = rawtcp.Listen(listener)
+	if l.cfg.Host == nil {
+		paced, err := overload.Listen(listener)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		n.servers.listener = paced
+		listener = paced
 	}
 	mux := http.NewServeMux()
-	for _, path := range n.api.Paths() {
-		mux.Handle(path, n.api.Handler())
+	for _, path := range server.Paths() {
+		mux.Handle(path, server.Handler())
 	}
-	for _, path := range n.whip.Paths() {
-		mux.Handle(path, n.whip)
+	for _, path := range l.entry.whip.Paths() {
+		mux.Handle(path, l.entry.whip)
 	}
 	// Signalling and agents take their paths under any prefix, except below these: there a user, a device or a room may be called "rtc" or "agent".
 	named := []string{"/debug/rooms/"}
-	calls := n.callsAPI(reg)
-	calls.Gate = n.gate
+	calls := newCallsAPI(l, server)
+	calls.Gate = l.entry.gate
 	for _, path := range calls.Paths() {
 		if mux.Handle(path, calls); strings.HasSuffix(path, "/") {
 			named = append(named, path)
 		}
 	}
-	mux.Handle(reachability.Path, n.checker)
-	mux.Handle(certificate.Path, n.servers.challenges) // challenges also arrive here when port 80 is forwarded to this port
+	mux.Handle(reachability.Path, l.mesh.checker)
+	mux.Handle(certificate.Path, l.names.challenges) // challenges also arrive here when port 80 is forwarded to this port
 	page := http.FileServerFS(web.FS())
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		if answeredAsServer(w, r) || n.redirectedToSignIn(w, r) {
+		if answeredAsServer(w, r) || l.redirectedToSignIn(w, r) {
 			return
 		}
 		if r.URL.Path == "/console" { // a separate page
@@ -114,19 +97,19 @@ func (n *Node) buildHTTP(reg prometheus.Registerer) (err error) {
 		}
 		page.ServeHTTP(w, r)
 	})
-	n.servers.http = &http.Server{
+	srv := &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			n.proxies.Note(r)
-			if misdirected(w, r) || n.readiness.refusedUntilCaughtUp(w, r) {
+			l.proxies.Note(r)
+			if misdirected(w, r) || l.services.readiness.RefusedUntilCaughtUp(w, r) {
 				return
 			}
 			switch path := r.URL.Path; {
 			case slices.ContainsFunc(named, func(prefix string) bool { return strings.HasPrefix(path, prefix) }):
 				mux.ServeHTTP(w, r)
 			case signal.Handles(path):
-				n.signalling.serve(w, r, n.signalling.traceJoin(r))
+				serveSignalling(w, r, l.entry.signal, l.trace)
 			case agents.Handles(path):
-				n.agents.ServeHTTP(w, r)
+				l.entry.agents.ServeHTTP(w, r)
 			default:
 				mux.ServeHTTP(w, r)
 			}
@@ -134,15 +117,15 @@ func (n *Node) buildHTTP(reg prometheus.Registerer) (err error) {
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ErrorLog:          httpLog(n.log),
+		ErrorLog:          httpLog(l.log),
 	}
-	if n.servers.certificate != nil {
-		n.servers.http.TLSConfig = n.servers.certificate.TLSConfig()
+	if l.names.certificate != nil {
+		srv.TLSConfig = l.names.certificate.TLSConfig()
 	}
-	if n.cfg.relays() {
-		n.servers.listener = turn.Listen(n.servers.listener, n.servers.http.TLSConfig, n.turn.Take)
+	if l.cfg.relays() {
+		listener = turn.Listen(listener, srv.TLSConfig, l.media.turn.Take)
 	}
-	return nil
+	return &httpServer{server: srv, listener: listener}, nil
 }
 
 // httpLog receives the errors of net/http. Failed TLS handshakes are logged at debug level, because port scanners cause many.
@@ -185,27 +168,15 @@ func serveHTTP(ctx context.Context, srv *http.Server, l net.Listener) error {
 	return nil
 }
 
-// signalHandler serves signalling requests, each under the trace of its join.
-type signalHandler struct {
-	trace  *trace.Tracer
-	signal *signal.Server
-}
-
-// traceJoin begins the trace of a WebSocket request, if joins are traced.
-func (sh *signalHandler) traceJoin(r *http.Request) *trace.Span {
-	if sh.trace == nil || r.Header.Get("Upgrade") == "" {
-		return nil
+// serveSignalling serves a signalling request, and a WebSocket under the trace of its join if joins are traced.
+func serveSignalling(w http.ResponseWriter, r *http.Request, server *signal.Server, tracer *trace.Tracer) {
+	if tracer != nil && r.Header.Get("Upgrade") != "" {
+		if join := tracer.Begin("join"); join != nil {
+			defer join.End(nil)
+			r = r.WithContext(trace.NewContext(r.Context(), join))
+		}
 	}
-	return sh.trace.Begin("join")
-}
-
-// serve serves a signalling request. join is its trace or nil.
-func (sh *signalHandler) serve(w http.ResponseWriter, r *http.Request, join *trace.Span) {
-	if join != nil {
-		defer join.End(nil)
-		r = r.WithContext(trace.NewContext(r.Context(), join))
-	}
-	sh.signal.ServeHTTP(w, r)
+	server.ServeHTTP(w, r)
 }
 
 // clientAddr returns the address a request came from. X-Forwarded-For counts only if a trusted proxy sent it.

@@ -9,6 +9,7 @@ import (
 	"github.com/meridian-sfu/meridian/sfu/directory"
 	"github.com/meridian-sfu/meridian/sfu/localroom"
 	"github.com/meridian-sfu/meridian/sfu/participant"
+	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
 // Parts contains the components of a node, for programs that run a node and inspect it, such as the tests in package test.
@@ -20,13 +21,10 @@ type Parts struct {
 	Directory    *directory.Directory
 	Rooms        *localroom.Registry
 	Entrance     participant.Rooms // for further kinds of participants
+	Joiner       signal.Joiner
+	Tester       signal.Tester
 	Reachability *reachability.Monitor
 }
 
 // Parts returns the components. The node still owns them.
-func (n *Node) Parts() Parts {
-	return Parts{
-		Gossip: n.gossip, Ownership: n.ownership, Cascade: n.cascade, Upstreams: n.upstreams,
-		Directory: n.directory, Rooms: n.rooms, Entrance: &n.admitter, Reachability: n.reachability(),
-	}
-}
+func (n *Node) Parts() Parts { return n.parts }

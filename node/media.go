@@ -1,90 +1,153 @@
 package node
 
 import (
-	"github.com/prometheus/client_golang/prometheus"
+	"context"
 
 	"github.com/meridian-sfu/meridian/cascade"
+	"github.com/meridian-sfu/meridian/cascade/route"
 	"github.com/meridian-sfu/meridian/cascade/upstream"
+	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/reachability"
+	"github.com/meridian-sfu/meridian/node/health"
+	"github.com/meridian-sfu/meridian/node/internal/admission"
+	"github.com/meridian-sfu/meridian/node/internal/bridge"
+	"github.com/meridian-sfu/meridian/node/internal/edge"
 	"github.com/meridian-sfu/meridian/sfu"
 	"github.com/meridian-sfu/meridian/sfu/directory"
 	"github.com/meridian-sfu/meridian/sfu/localroom"
-	"github.com/meridian-sfu/meridian/sfu/signal"
+	"github.com/meridian-sfu/meridian/sfu/turn"
 )
 
-func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
-	n.rooms = localroom.New(localroom.Config{
-		Node: n.cfg.ID, Region: n.cfg.Region, Speakers: n.cfg.Rooms.Speakers, RemoteUnmute: n.cfg.Rooms.RemoteUnmute,
-		Tracks: n.cfg.Limits.Tracks, Subscriptions: n.cfg.Limits.Subscriptions, DataRate: n.cfg.Limits.DataKB * 1000,
-	}, n.log, reg)
-	cc := cascade.DefaultConfig()
-	cc.Lanes, cc.Linger = n.cfg.Mesh.Lanes, n.cfg.Mesh.Linger
-	if n.upstreams, err = upstream.New(n.upstreamDeps(), n.log); err != nil {
-		return err
-	}
-	n.cascade, err = cascade.New(cc, cascade.Deps{
-		Net: cascade.Over(n.mesh), Resolve: n.gossip.Resolve, Local: n.pins.mediaFor, Relay: n.upstreams.Relay,
-	}, n.log, reg)
+// mediaLayer has the parts that keep the rooms, exchange media with clients and other nodes, and choose edges.
+type mediaLayer struct {
+	rooms      *localroom.Registry
+	directory  *directory.Directory
+	roomEvents *directory.Observers
+	pins       *edge.Pins
+	quotas     *admission.Quotas
+
+	upstreams    *upstream.Router
+	cascade      *cascade.Cascade
+	meshObserver *bridge.MeshObserver
+	sfu          *sfu.SFU
+	turn         *turn.Server
+	prober       *reachabilityProber
+	health       *health.Monitor
+
+	*edgeParts
+}
+
+func newMediaLayer(p *process, m *meshLayer) (*mediaLayer, error) {
+	cfg := p.cfg
+	rooms := localroom.New(localroom.Config{
+		Node: cfg.ID, Region: cfg.Region, Speakers: cfg.Rooms.Speakers, RemoteUnmute: cfg.Rooms.RemoteUnmute,
+		Tracks: cfg.Limits.Tracks, Subscriptions: cfg.Limits.Subscriptions, DataRate: cfg.Limits.DataKB * 1000,
+	}, p.log, p.reg)
+	events := new(directory.Observers)
+	dir, err := directory.New(cfg.directory(), directory.Deps{
+		Cluster: m.cluster, Owners: bridge.NewOwners(m.raft, cfg.ID), Handler: rooms, RTT: m.gossip.RTT, Trace: p.trace,
+		Observe: events.Observe, Opened: admission.HoldRooms(m.quota),
+	}, p.log, p.reg)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	n.upstreams.Use(n.cascade)
-	n.cascade.WatchLinks(func(mesh.NodeID, bool) { n.cluster.Refresh() })
-	dc := directory.DefaultConfig()
-	dc.EmptyTimeout, dc.DepartureTimeout, dc.Seats = n.cfg.Rooms.EmptyTimeout, n.cfg.Rooms.DepartureTimeout, n.cfg.Rooms.MaxParticipants
-	dc.MinPlayoutDelay, dc.MaxPlayoutDelay, dc.SyncStreams = n.cfg.Rooms.MinPlayoutDelay, n.cfg.Rooms.MaxPlayoutDelay, n.cfg.Rooms.SyncStreams
-	n.directory, err = directory.New(dc, directory.Deps{
-		Cluster: n.cluster, Owners: owners{n.ownership, n.cfg.ID}, Handler: n.rooms, RTT: n.gossip.RTT, Trace: n.trace,
-		Observe: n.observers.Observe, Opened: n.quotas.holdRoom,
-	}, n.log, reg)
-	if err != nil {
-		return err
-	}
-	n.pins = regionPins{
-		cfg: &n.cfg, projects: n.projects, gossip: n.gossip, cluster: n.cluster, directory: n.directory, rooms: n.rooms, regions: &n.regions,
-	}
-	n.edges = edgeSelector{
-		cfg: &n.cfg, gossip: n.gossip, cluster: n.cluster, ownership: n.ownership, rooms: n.rooms, geo: n.geo, chooser: n.chooser,
-		reasons: n.reasons, load: &n.load, address: &n.address, pins: &n.pins,
-	}
-	n.origins = originCache{cfg: &n.cfg, rooms: n.rooms, geo: n.geo, chooser: n.chooser, edges: &n.edges}
-	n.quotas = projectQuotas{cfg: &n.cfg, projects: n.projects, quota: n.quota, ownership: n.ownership, directory: n.directory, rooms: n.rooms}
-	n.meshObserver = meshObserver{gossip: n.gossip, cluster: n.cluster, cascade: n.cascade, rooms: n.rooms}
-	n.purges.add("rooms", n.roomsAPI.endRoomsOf)
-	n.buildSurvey()
-	reg.MustRegister(newOriginMetrics(n.origins.current))
-	n.checker = reachability.NewChecker(n.cluster, n.log)
-	n.checker.Dial = n.cfg.dialer()
-	sc := n.cfg.sfu()
-	sc.CodecsOf = n.codecs.enabled
-	sc.Awaits, sc.Public, sc.HideOwn = n.checker.Awaits, n.address.offered, n.cfg.onlySTUN()
-	if err = n.cfg.emulateMedia(&sc); err != nil {
-		return err
-	}
-	if n.sfu, err = sfu.New(sc, n.log, reg); err != nil {
-		return err
-	}
-	if err = n.buildTURN(reg); err != nil {
-		return err
-	}
-	n.prober = reachabilityProber{
-		cfg: &n.cfg, gossip: n.gossip, sfu: n.sfu, finder: n.finder, observing: n.observing, checker: n.checker, address: &n.address,
-		members: &n.members,
-	}
-	n.buildHealth()
-	n.readiness = readiness{
-		cfg: &n.cfg, registry: n.registry, gossip: n.gossip, ownership: n.ownership, servers: &n.servers, health: n.health,
-		draining: &n.drain.active, shared: &n.shared,
-	}
-	n.rooms.Use(localroom.Deps{
-		Directory: n.directory, Upstreams: n.upstreams, Media: n.sfu, KeepLink: n.cascade.Keep, Keys: n.keys.current, Left: n.turn.Revoke,
-		ICEServers: func(p mesh.ParticipantID, apiKey string) []signal.ICEServer { return iceServers(n.turn, p, apiKey) },
-		Seated:     n.quotas.holdParticipant, Expels: n.access.expels, Silences: n.access.silences, Measured: n.callBridge.measured,
-		Revoked: n.access.tokenRevoked, Denied: n.access.denied,
-		Outcome: n.health.Outcome, Learn: n.edges.learn, Cluster: n.cluster, Steady: n.cascade.Steady,
-		Way: n.meshObserver.way, CPUTime: n.cfg.cpuTimeEach, Timeline: n.timelines.open, Noted: n.callBridge.noteEvent,
-		Suspended: n.access.suspended, Replaced: n.access.replaced, Ceilings: n.quotas.ceilings,
+	pins := edge.NewPins(cfg.edge(), edge.PinsDeps{
+		Projects: p.projects, Gossip: m.gossip, Cluster: m.cluster, Directory: dir, Rooms: rooms, Regions: m.regions,
+		WellKnown: func(r mesh.Region) bool {
+			_, known := PlaceOfRegion(r)
+			return known
+		},
 	})
-	return nil
+	upstreams, links, err := newCascade(p, m, pins)
+	if err != nil {
+		return nil, err
+	}
+	edges, err := newEdgeParts(p, m, rooms, pins)
+	if err != nil {
+		return nil, err
+	}
+	media, err := newSFU(p, m)
+	if err != nil {
+		return nil, err
+	}
+	relay, err := newTURN(p, m.address, media)
+	if err != nil {
+		return nil, err
+	}
+	prober := newReachabilityProber(p, m, media)
+	return &mediaLayer{
+		rooms: rooms, directory: dir, roomEvents: events, pins: pins, upstreams: upstreams, cascade: links,
+		sfu: media, turn: relay, prober: prober, health: newHealthMonitor(p, m, prober), edgeParts: edges,
+		quotas: admission.NewQuotas(p.admissionConfig(), admission.QuotasDeps{
+			Projects: p.projects, Quota: m.quota, Raft: m.raft, Directory: dir,
+		}),
+		meshObserver: bridge.NewMeshObserver(bridge.MeshObserverDeps{
+			Gossip: m.gossip, Cluster: m.cluster, Cascade: links, Rooms: rooms,
+		}),
+	}, nil
+}
+
+func (c *Config) directory() directory.Config {
+	dc, r := directory.DefaultConfig(), &c.Rooms
+	dc.EmptyTimeout, dc.DepartureTimeout, dc.Seats = r.EmptyTimeout, r.DepartureTimeout, r.MaxParticipants
+	dc.MinPlayoutDelay, dc.MaxPlayoutDelay, dc.SyncStreams = r.MinPlayoutDelay, r.MaxPlayoutDelay, r.SyncStreams
+	return dc
+}
+
+// newCascade creates the links to other nodes, and the router that chooses among them by what gossip knows.
+func newCascade(p *process, m *meshLayer, pins *edge.Pins) (*upstream.Router, *cascade.Cascade, error) {
+	router, err := upstream.New(upstream.Deps{
+		Self: p.cfg.ID, Region: p.cfg.Region,
+		Members: func() (nodes []route.Node) {
+			members := m.gossip.Members()
+			outlier := health.Outliers(members)
+			for _, info := range members {
+				nodes = append(nodes, route.Node{
+					ID: info.ID, Region: info.Region, Draining: info.Draining || outlier(info),
+				})
+			}
+			return nodes
+		},
+		RegionOf: func(id mesh.NodeID) (mesh.Region, bool) {
+			info, ok := m.gossip.Lookup(id)
+			return info.Region, ok
+		},
+		Pin:       pins.Of,
+		Distance:  m.gossip.Distance,
+		Subscribe: func(f func()) (cancel func()) { return m.gossip.Subscribe(func(gossip.Event) { f() }) },
+	}, p.log)
+	if err != nil {
+		return nil, nil, err
+	}
+	cc := cascade.DefaultConfig()
+	cc.Lanes, cc.Linger = p.cfg.Mesh.Lanes, p.cfg.Mesh.Linger
+	links, err := cascade.New(cc, cascade.Deps{
+		Net: cascade.Over(m.net), Resolve: m.gossip.Resolve, Local: pins.MediaFor, Relay: router.Relay,
+	}, p.log, p.reg)
+	if err != nil {
+		return nil, nil, err
+	}
+	router.Use(links) // a cycle: the router opens flows, and the cascade asks it for those that it relays
+	m.cluster.UseLinks(links)
+	links.WatchLinks(func(mesh.NodeID, bool) { m.cluster.Refresh() })
+	return router, links, nil
+}
+
+func newSFU(p *process, m *meshLayer) (*sfu.SFU, error) {
+	sc := p.cfg.sfu()
+	sc.CodecsOf = p.codecs.Enabled
+	sc.Awaits, sc.Public, sc.HideOwn = m.checker.Awaits, m.address.offered, p.cfg.onlySTUN()
+	if err := p.cfg.emulateMedia(&sc); err != nil {
+		return nil, err
+	}
+	media, err := sfu.New(sc, p.log, p.reg)
+	if err != nil {
+		return nil, err
+	}
+	p.closers.add(func() error { // It has no Close, and releases its ports when Run returns.
+		ended, cancel := context.WithCancel(context.Background())
+		cancel()
+		return media.Run(ended)
+	})
+	return media, nil
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
@@ -20,15 +19,7 @@ type membership struct {
 	started time.Time
 	mesh    *meshnet.Network
 	gossip  *gossip.Gossip
-	cluster *cluster.Cluster
 	address *publicAddress
-}
-
-// ownerAlive answers the leader, which another node has asked for the owner's room. It also has the owner probed, because no neighbour reports one
-// that has lost only some of its paths. The other node repeats its request.
-func (ms *membership) ownerAlive(owner mesh.NodeID) bool {
-	ms.cluster.Check(owner)
-	return ms.cluster.Alive(owner)
 }
 
 // awaitedNodes describes the nodes that this one has to reach before it may found a mesh. It is empty if there are none.

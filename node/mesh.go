@@ -6,88 +6,185 @@ import (
 	"math"
 	"path/filepath"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/node/internal/bridge"
+	"github.com/meridian-sfu/meridian/node/internal/edge"
+	"github.com/meridian-sfu/meridian/node/reachability"
+	"github.com/meridian-sfu/meridian/tenant/quota"
+	"github.com/meridian-sfu/meridian/tenant/registry"
+	"github.com/meridian-sfu/meridian/tenant/revocation"
 )
 
-func (n *Node) buildMesh(reg prometheus.Registerer) error {
-	id, err := meshnet.LoadIdentity(n.cfg.Mesh.CAFile, n.cfg.Mesh.CertFile, n.cfg.Mesh.KeyFile)
-	if err != nil {
-		return err
-	}
-	if id.NodeID() != n.cfg.ID {
-		return fmt.Errorf("node: %s is the certificate of node %q, but node.id is %q", n.cfg.Mesh.CertFile, id.NodeID(), n.cfg.ID)
-	}
-	socket, err := n.cfg.meshSocket()
-	if err != nil {
-		return err
-	}
-	mc := meshnet.DefaultConfig()
-	mc.Listen, mc.Direct = n.cfg.Mesh.Listen, n.cfg.Mesh.Direct
-	if n.mesh, err = meshnet.New(mc, id, socket, n.log, reg); err != nil {
-		return fmt.Errorf("node: mesh.listen: %w", err)
-	}
+// meshLayer has the parts that connect the nodes, and what they agree on: the members, the owners of rooms, the
+// projects and the revoked tokens.
+type meshLayer struct {
+	address   *publicAddress
+	net       *meshnet.Network
+	gossip    *gossip.Gossip
+	members   *membership
+	regions   *edge.Regions
+	cluster   *cluster.Cluster
+	checker   *reachability.Checker
+	observers *cluster.Observers
 
-	gc := gossip.DefaultConfig()
-	gc.Seeds, gc.Advertise, gc.Profile = n.cfg.Mesh.Seeds, n.cfg.Mesh.advertise(), n.cfg.Mesh.Profile
-	gc.PeersFile = n.cfg.peersFile()
-	v4, v6 := n.cfg.publicAddrs(n.address.offered()...)
-	incarnation := cluster.NewIncarnation()
-	n.gossip, err = gossip.New(gc, n.mesh, mesh.NodeInfo{
-		ID: n.cfg.ID, Region: n.cfg.Region, Zone: n.cfg.Zone, MeshAddr: n.cfg.Mesh.advertise(), ClientURL: n.address.clientURL(),
-		Latitude: n.cfg.Latitude, Longitude: n.cfg.Longitude, Version: n.cfg.Version,
-		IPv4: v4, IPv6: v6, NameServer: n.cfg.DNS.Listen.IsValid(), Load: mesh.Load{Capacity: uint32(min(n.cfg.Limits.Participants, math.MaxInt32))},
-		Ephemeral: n.cfg.Ephemeral, Issuer: n.cfg.Mesh.IssuerFile != "", Incarnation: incarnation, Protocol: mesh.Protocol,
-	}, n.log, reg)
-	if err != nil {
-		return err
-	}
-	n.mesh.SetResolver(n.gossip.Resolve)
-	n.buildCluster(incarnation, reg)
-	n.members = membership{cfg: &n.cfg, started: n.started, mesh: n.mesh, gossip: n.gossip, cluster: n.cluster, address: &n.address}
-	n.advertiser = advertiser{
-		cfg: &n.cfg, log: n.log, mesh: n.mesh, gossip: n.gossip, servers: &n.servers, address: &n.address,
-		addressChanged: make(chan struct{}, 1),
-	}
-	n.buildObservers()
-	n.handoff = newHandoff(&n.cfg, n.cluster, &n.signalling, n.advertiser.meshAddress, n.log)
-	return nil
+	raft         *raft.Ownership
+	certificates *pki.CertManager
+	revocations  *revocation.Store
+	registry     *registry.Registry
+	purges       *purgeList
+	quota        *quota.Quota
 }
 
-func (n *Node) buildOwnership(reg prometheus.Registerer) (err error) {
-	oc := raft.DefaultConfig()
-	oc.DataDir = filepath.Join(n.cfg.DataDir, "ownership")
-	n.foundingConfig(&oc)
-	n.ownership, err = raft.New(oc, raft.Deps{
-		Net:     raft.OverMeshnet(n.mesh),
-		Members: n.gossip.Members,
-		Alive:   n.members.ownerAlive,
-		AnnounceCluster: func(id string) {
-			n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.RaftCluster = id })
-		},
-		Awaits: n.members.awaitedNodes, Dismissed: n.members.revoked,
-		MultiTenant: func() bool { return len(n.projects.Current().All()) > 1 },
-		Trace:       n.trace,
-	}, n.log, reg)
+func newMeshLayer(p *process) (*meshLayer, error) {
+	address, err := newPublicAddress(p)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	n.admission, err = pki.New(n.cfg.Admission(), pki.Deps{
-		Net: n.mesh, Cluster: n.cluster, Members: n.gossip.Members, Audit: n.audit.Add, Shared: n.shared.current,
+	network, err := newNetwork(p)
+	if err != nil {
+		return nil, err
+	}
+	incarnation := cluster.NewIncarnation()
+	g, err := newGossip(p, network, address, incarnation)
+	if err != nil {
+		return nil, err
+	}
+	members := &membership{cfg: p.cfg, started: p.started, mesh: network, gossip: g, address: address}
+	regions := new(edge.Regions)
+	nodes := newCluster(p, members, regions, incarnation)
+	checker := reachability.NewChecker(nodes, p.log)
+	checker.Dial = p.cfg.dialer()
+	observers := newObservers(nodes, members, checker)
+
+	group, err := newRaft(p, nodes, members)
+	if err != nil {
+		return nil, err
+	}
+	nodes.UseQuorum(func() bool { return group.Status().Ready })
+	certificates, err := pki.New(p.cfg.Admission(), pki.Deps{
+		Net: network, Cluster: nodes, Members: g.Members, Audit: p.audit.Add, Shared: p.settings.sharedDocument,
 		Remembers: func(id mesh.NodeID) bool {
-			_, known := n.gossip.Remembered(id)
+			_, known := g.Remembered(id)
 			return known
 		},
-		Spend: func(ctx context.Context, use pki.Use) error { return spendToken(ctx, n.ownership, use) },
-	}, n.log, reg)
+		Spend: func(ctx context.Context, use pki.Use) error { return spendToken(ctx, group, use) },
+	}, p.log, p.reg)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return n.buildRevocation()
+	rc := revocation.DefaultConfig()
+	rc.File = filepath.Join(p.cfg.DataDir, "revocations")
+	revocations, err := revocation.New(rc, revocation.Deps{Cluster: nodes, Table: bridge.NewRecords(group)}, p.log)
+	if err != nil {
+		return nil, err
+	}
+	// The registry comes before the parts that watch the projects, so that they find those of the node's file.
+	purges := new(purgeList)
+	projects, err := registry.New(registry.Config{
+		SealKey: p.cfg.Projects.SealKey, OldSealKey: p.cfg.Projects.OldSealKey,
+		File: filepath.Join(p.cfg.DataDir, "projects.json"),
+	}, registry.Deps{
+		Store: group, Cluster: nodes, Table: p.projects, Check: p.cfg.checkSettings, Purge: purges.run,
+	}, p.log, p.reg)
+	if err != nil {
+		return nil, err
+	}
+	return &meshLayer{
+		address: address, net: network, gossip: g, members: members, regions: regions, cluster: nodes,
+		checker: checker, observers: observers, raft: group, certificates: certificates, revocations: revocations,
+		registry: projects, purges: purges, quota: quota.New(quota.Deps{Cluster: nodes, Projects: p.projects}, p.reg),
+	}, nil
+}
+
+func newNetwork(p *process) (*meshnet.Network, error) {
+	c := &p.cfg.Mesh
+	id, err := meshnet.LoadIdentity(c.CAFile, c.CertFile, c.KeyFile)
+	if err != nil {
+		return nil, err
+	}
+	if id.NodeID() != p.cfg.ID {
+		return nil, fmt.Errorf("node: %s is the certificate of node %q, but node.id is %q",
+			c.CertFile, id.NodeID(), p.cfg.ID)
+	}
+	socket, err := p.cfg.meshSocket()
+	if err != nil {
+		return nil, err
+	}
+	mc := meshnet.DefaultConfig()
+	mc.Listen, mc.Direct = c.Listen, c.Direct
+	network, err := meshnet.New(mc, id, socket, p.log, p.reg)
+	if err != nil {
+		return nil, fmt.Errorf("node: mesh.listen: %w", err)
+	}
+	p.closers.add(network.Close)
+	return network, nil
+}
+
+func newGossip(p *process, network *meshnet.Network, at *publicAddress, incarnation uint64) (*gossip.Gossip, error) {
+	cfg, gc := p.cfg, gossip.DefaultConfig()
+	gc.Seeds, gc.Advertise, gc.Profile = cfg.Mesh.Seeds, cfg.Mesh.advertise(), cfg.Mesh.Profile
+	gc.PeersFile = cfg.peersFile()
+	v4, v6 := cfg.publicAddrs(at.offered()...)
+	g, err := gossip.New(gc, network, mesh.NodeInfo{
+		ID: cfg.ID, Region: cfg.Region, Zone: cfg.Zone, MeshAddr: cfg.Mesh.advertise(), ClientURL: at.clientURL(),
+		Latitude: cfg.Latitude, Longitude: cfg.Longitude, Version: cfg.Version,
+		IPv4: v4, IPv6: v6, NameServer: cfg.DNS.Listen.IsValid(),
+		Load:      mesh.Load{Capacity: uint32(min(cfg.Limits.Participants, math.MaxInt32))},
+		Ephemeral: cfg.Ephemeral, Issuer: cfg.Mesh.IssuerFile != "", Incarnation: incarnation, Protocol: mesh.Protocol,
+	}, p.log, p.reg)
+	if err != nil {
+		return nil, err
+	}
+	network.SetResolver(g.Resolve)
+	return g, nil
+}
+
+func newCluster(p *process, members *membership, regions *edge.Regions, incarnation uint64) *cluster.Cluster {
+	network, g := members.mesh, members.gossip
+	nodes := cluster.New(cluster.Deps{
+		Net: meshnet.Services{Network: network}, Metrics: p.reg, Incarnation: incarnation, Members: g.Members,
+		Doubt: network.Doubt, Absent: members.absentNodes, Report: g.Report,
+	}, p.log)
+	g.HandleReports(nodes.Reported)
+	g.Subscribe(func(e gossip.Event) {
+		regions.Add(e.Node.Region)
+		if e.Type == gossip.Updated {
+			nodes.Describe(e.Node)
+		} else {
+			nodes.Refresh()
+		}
+	})
+	return nodes
+}
+
+func newRaft(p *process, nodes *cluster.Cluster, members *membership) (*raft.Ownership, error) {
+	rc := raft.DefaultConfig()
+	rc.DataDir = filepath.Join(p.cfg.DataDir, "ownership")
+	p.cfg.setFounding(&rc)
+	group, err := raft.New(rc, raft.Deps{
+		Net:     raft.OverMeshnet(members.mesh),
+		Members: members.gossip.Members,
+		// The leader asks this when another node wants the owner's room. The owner is probed too, because no neighbour
+		// reports one that has lost only some of its paths. The other node repeats its request.
+		Alive: func(owner mesh.NodeID) bool {
+			nodes.Check(owner)
+			return nodes.Alive(owner)
+		},
+		AnnounceCluster: func(id string) {
+			members.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.RaftCluster = id })
+		},
+		Awaits: members.awaitedNodes, Dismissed: members.revoked,
+		MultiTenant: func() bool { return len(p.projects.Current().All()) > 1 },
+		Trace:       p.trace,
+	}, p.log, p.reg)
+	if err != nil {
+		return nil, err
+	}
+	p.closers.add(group.Close)
+	return group, nil
 }

@@ -1,27 +1,33 @@
 package node
 
 import (
-	"math"
-
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/meridian-sfu/meridian/node/internal/drain"
+	"github.com/meridian-sfu/meridian/node/internal/load"
 )
 
 // registerMetrics returns the one metric that is not read from the node's state.
-func (n *Node) registerMetrics(reg prometheus.Registerer) (reachable *prometheus.GaugeVec) {
+func registerMetrics(
+	cfg *Config, meter *load.Meter, draining *drain.State, reg prometheus.Registerer,
+) (reachable *prometheus.GaugeVec) {
 	gauge := func(name, help string, f func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "meridian_node_" + name, Help: help}, f))
 	}
 	gauge("cpu_ratio", "CPU utilisation of the node over all cores in the last seconds, 0 to 1, as published by gossip.", func() float64 {
-		return math.Float64frombits(n.load.cpu.Load())
+		return meter.CPU()
 	})
-	gauge("latitude_degrees", "Latitude of the node.", func() float64 { return n.cfg.Latitude })
-	gauge("longitude_degrees", "Longitude of the node.", func() float64 { return n.cfg.Longitude })
+	gauge("latitude_degrees", "Latitude of the node.", func() float64 { return cfg.Latitude })
+	gauge("longitude_degrees", "Longitude of the node.", func() float64 { return cfg.Longitude })
 	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "meridian_node_info", Help: "Always 1. Its labels identify the node, so that a query can add them to other metrics.",
-		ConstLabels: prometheus.Labels{"node": string(n.cfg.ID), "region": string(n.cfg.Region), "zone": n.cfg.Zone, "version": n.cfg.Version},
+		ConstLabels: prometheus.Labels{
+			"node": string(cfg.ID), "region": string(cfg.Region), "zone": cfg.Zone,
+			"version": cfg.Version,
+		},
 	}, func() float64 { return 1 }))
 	gauge("draining", "1 while the node takes no new participants.", func() float64 {
-		if n.drain.active.Load() {
+		if draining.Active() {
 			return 1
 		}
 		return 0

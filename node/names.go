@@ -11,6 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/geo/nameserver"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/certificate"
@@ -18,86 +20,110 @@ import (
 
 // This file sets up the certificate and the DNS for the host names that clients connect to.
 
-// buildNames loads the certificate, and binds the ports for DNS and for plain HTTP if they are configured.
-func (n *Node) buildNames(reg prometheus.Registerer) (err error) {
-	// Every node answers the ACME challenges of the others, whether or not it uses ACME itself.
-	n.servers.challenges = certificate.SharedChallenges(n.cluster, n.log)
-	t := &n.cfg.HTTP.TLS
-	if t.On() {
-		if err := n.buildCertificates(reg); err != nil {
-			return err
-		}
-	}
-	if t.Redirect.IsValid() {
-		lc := net.ListenConfig{}
-		if n.servers.plain, err = lc.Listen(context.Background(), "tcp", t.Redirect.String()); err != nil {
-			return fmt.Errorf("node: http.tls.redirect: %w (http-01 needs port 80: free it, or use tls-alpn-01 or dns-01; "+
-				"ports below 1024 need CAP_NET_BIND_SERVICE)", err)
-		}
-	}
-	if n.cfg.DNS.Listen.IsValid() {
-		dc := nameserver.DefaultConfig()
-		dc.Listen, dc.Zone, dc.ServerDomain = n.cfg.DNS.Listen, n.cfg.DNS.Zone, n.cfg.DNS.ServerDomain
-		n.servers.nameserver, err = nameserver.New(dc, nameserver.Deps{
-			Edges: n.edges.candidates, Asked: n.cfg.ID, Query: n.edges.planForDNS, TXT: n.servers.challenges.TXT,
-		}, n.log, reg)
-		if err != nil {
-			return fmt.Errorf("node: dns: %w", err)
-		}
-	}
-	n.advertiser.publishURL()
-	return nil
+// nameLayer has the parts by which clients find and trust this node.
+type nameLayer struct {
+	challenges  *certificate.Challenges
+	certificate *certificate.Manager // nil without TLS
+	wildcard    *certificate.Manager // nil unless this node keeps it without using it
+	plain       net.Listener         // plain HTTP in addition to HTTPS; nil unless configured
+	nameserver  *nameserver.Server   // nil unless configured
+	advertiser  *advertiser
 }
 
-func (n *Node) buildCertificates(reg prometheus.Registerer) (err error) {
-	t, s := &n.cfg.HTTP.TLS, &n.servers
-	cc := certificate.Config{Read: t.Read, Audit: n.audit.Add}
+// newNameLayer loads the certificate, and binds the ports for DNS and for plain HTTP if they are configured.
+func newNameLayer(p *process, m *meshLayer, media *mediaLayer) (*nameLayer, error) {
+	// Every node answers the ACME challenges of the others, whether or not it uses ACME itself.
+	challenges := certificate.SharedChallenges(m.cluster, p.log)
+	own, wildcard, err := newCertificates(p, m.cluster, challenges)
+	if err != nil {
+		return nil, err
+	}
+	var plain net.Listener
+	if at := p.cfg.HTTP.TLS.Redirect; at.IsValid() {
+		if plain, err = new(net.ListenConfig).Listen(context.Background(), "tcp", at.String()); err != nil {
+			return nil, fmt.Errorf("node: http.tls.redirect: %w (http-01 needs port 80: free it, or use tls-alpn-01 "+
+				"or dns-01; ports below 1024 need CAP_NET_BIND_SERVICE)", err)
+		}
+		p.closers.add(plain.Close)
+	}
+	var dns *nameserver.Server
+	if c := &p.cfg.DNS; c.Listen.IsValid() {
+		dc := nameserver.DefaultConfig()
+		dc.Listen, dc.Zone, dc.ServerDomain = c.Listen, c.Zone, c.ServerDomain
+		dns, err = nameserver.New(dc, nameserver.Deps{
+			Edges: media.edges.Candidates, Asked: p.cfg.ID, Query: media.edges.PlanForDNS, TXT: challenges.TXT,
+		}, p.log, p.reg)
+		if err != nil {
+			return nil, fmt.Errorf("node: dns: %w", err)
+		}
+		p.closers.add(dns.Close)
+	}
+	ad := newAdvertiser(p, m, own)
+	ad.publishURL()
+	m.address.finder.Use(media.prober.askObservers, media.prober.testAddress, ad.followAddress)
+	return &nameLayer{
+		challenges: challenges, certificate: own, wildcard: wildcard, plain: plain, nameserver: dns, advertiser: ad,
+	}, nil
+}
+
+// newCertificates returns nil for a certificate that the node does not have.
+func newCertificates(
+	p *process, nodes *cluster.Cluster, challenges *certificate.Challenges,
+) (own, forOthers *certificate.Manager, err error) {
+	t := &p.cfg.HTTP.TLS
+	if !t.On() {
+		return nil, nil, nil
+	}
+	cc := certificate.Config{Read: t.Read, Audit: p.audit.Add}
 	if t.Mode == TLSACME {
 		cc.Read, cc.ACME = nil, &t.ACME
-		if u, err := url.Parse(n.cfg.HTTP.ClientURL); err == nil {
+		if u, err := url.Parse(p.cfg.HTTP.ClientURL); err == nil {
 			cc.Host = u.Hostname()
 		}
 	}
 	shares := t.Mode == TLSACME && t.Wildcard
-	wildcard, suffices := n.cfg.wildcard()
+	wildcard, suffices := p.cfg.wildcard()
 	if shares && suffices {
 		cc.ACME = wildcard
 	}
-	if s.certificate, err = certificate.New(cc, s.challenges, n.log, reg); err != nil || !shares {
-		return err
+	if own, err = certificate.New(cc, challenges, p.log, p.reg); err != nil || !shares {
+		return own, nil, err
 	}
 	if !suffices {
 		cc.ACME = wildcard
-		if s.forOthers, err = certificate.New(cc, s.challenges, n.log, prometheus.NewRegistry()); err != nil {
-			return err
+		if forOthers, err = certificate.New(cc, challenges, p.log, prometheus.NewRegistry()); err != nil {
+			return nil, nil, err
 		}
 	}
-	cmp.Or(s.forOthers, s.certificate).Share(n.cluster, n.cfg.Ephemeral)
-	return nil
+	cmp.Or(forOthers, own).Share(nodes, p.cfg.Ephemeral)
+	return own, forOthers, nil
 }
 
-// nameComponents returns the components that buildNames created.
-func (n *Node) nameComponents() []component {
+// components returns those of the layer's parts that are configured.
+func (l *nameLayer) components(p *process, group *raft.Ownership) []component {
+	keep := func(m *certificate.Manager) func(context.Context) error {
+		return func(ctx context.Context) error { return keepCertificate(ctx, p.cfg, group, m) }
+	}
 	var list []component
-	if n.servers.nameserver != nil {
-		list = append(list, component{"dns", n.servers.nameserver.Run})
+	if l.nameserver != nil {
+		list = append(list, component{"dns", l.nameserver.Run})
 	}
-	if n.servers.certificate != nil {
-		list = append(list, component{"certificate", func(ctx context.Context) error { return n.keepCertificate(ctx, n.servers.certificate) }})
+	if l.certificate != nil {
+		list = append(list, component{"certificate", keep(l.certificate)})
 	}
-	if n.servers.forOthers != nil {
-		list = append(list, component{"wildcard certificate", func(ctx context.Context) error { return n.keepCertificate(ctx, n.servers.forOthers) }})
+	if l.wildcard != nil {
+		list = append(list, component{"wildcard certificate", keep(l.wildcard)})
 	}
-	if n.servers.plain != nil {
+	if l.plain != nil {
 		list = append(list, component{"redirect", func(ctx context.Context) error {
 			port := "443"
-			if u, err := url.Parse(n.cfg.HTTP.ClientURL); err == nil && u.Port() != "" {
+			if u, err := url.Parse(p.cfg.HTTP.ClientURL); err == nil && u.Port() != "" {
 				port = u.Port()
 			}
 			return serveHTTP(ctx, &http.Server{
-				Handler: certificate.Redirect(n.servers.challenges, port), ReadTimeout: 5 * time.Second, WriteTimeout: 5 * time.Second,
-				MaxHeaderBytes: 16 << 10, ErrorLog: httpLog(n.log),
-			}, n.servers.plain)
+				Handler: certificate.Redirect(l.challenges, port), ReadTimeout: 5 * time.Second, WriteTimeout: 5 * time.Second,
+				MaxHeaderBytes: 16 << 10, ErrorLog: httpLog(p.log),
+			}, l.plain)
 		}})
 	}
 	return list
@@ -108,11 +134,11 @@ const meshPatience = 10 * time.Second
 
 // keepCertificate renews the certificate. Its first order waits for the mesh: nodes that start together share a name before they know
 // each other, and one that has not got a challenge fails it, which costs a minute.
-func (n *Node) keepCertificate(ctx context.Context, m *certificate.Manager) error {
+func keepCertificate(ctx context.Context, cfg *Config, group *raft.Ownership, m *certificate.Manager) error {
 	const poll = 100 * time.Millisecond
-	if n.cfg.HTTP.TLS.Mode == TLSACME && len(n.cfg.Mesh.Seeds) > 0 {
+	if cfg.HTTP.TLS.Mode == TLSACME && len(cfg.Mesh.Seeds) > 0 {
 		for range meshPatience / poll {
-			if n.ownership.Status().Ready || !wait.For(ctx, poll) {
+			if group.Status().Ready || !wait.For(ctx, poll) {
 				break
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/internal/admission"
 	"github.com/meridian-sfu/meridian/services/calls"
 	"github.com/meridian-sfu/meridian/services/calls/auth"
 	"github.com/meridian-sfu/meridian/tenant/account"
@@ -52,9 +53,10 @@ func (c *Config) validateConsole() error {
 // ofConsole returns the text of an error of package auth with the console's keys.
 func ofConsole(err error) string { return strings.ReplaceAll(err.Error(), "auth.oidc", "console.oidc") }
 
-func (n *Node) operators() *api.Operators {
+func newOperators(l layers) *api.Operators {
 	return &api.Operators{
-		Store: operatorStore{n.calls}, Revocations: signInRevocations{n.revocations}, URL: n.cfg.consoleURL(), Provider: consoleProvider(n.cfg.Console.OIDC),
+		Store: operatorStore{l.services.calls}, Revocations: admission.NewSignIns(l.mesh.revocations),
+		URL: l.cfg.consoleURL(), Provider: consoleProvider(l.cfg.Console.OIDC),
 	}
 }
 

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -22,8 +24,8 @@ import (
 	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
-// runSlowNode runs a node that has time for 50 requests a second.
-func runSlowNode(t *testing.T) *Node {
+// emulatedConfig returns the configuration of a mesh of one node, in a bubble.
+func emulatedConfig(t *testing.T) Config {
 	c := DefaultConfig()
 	c.ID, c.Region, c.DataDir, c.DrainDeadline, c.Host = "slow", "us-east", t.TempDir(), 0, testbubble.NewHost(t)
 	c.Keys, c.HTTP.OpenStatus, c.Mesh.Bootstrap, c.Checks.Health = token.Keys{"key": strings.Repeat("secret", 6)}, true, true, time.Hour
@@ -36,14 +38,24 @@ func runSlowNode(t *testing.T) *Node {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(c.Mesh.CertFile, cert, 0o600))
 	require.NoError(t, os.WriteFile(c.Mesh.KeyFile, key, 0o600))
-	n, err := New(c, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	return c
+}
+
+// runSlowNode runs a node that has time for 50 requests a second.
+func runSlowNode(t *testing.T) *assembly {
+	a, err := assemble(emulatedConfig(t), slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	require.NoError(t, err)
-	n.throttle.emulatedProbe = func() { time.Sleep(20 * time.Millisecond) }
+	n := a.node()
+	probe := slices.IndexFunc(n.components, func(c component) bool { return c.name == "overload" })
+	n.components[probe].run = func(ctx context.Context) error {
+		a.entry.gate.Run(ctx, func() { time.Sleep(20 * time.Millisecond) })
+		return nil
+	}
 	var running sync.WaitGroup
 	running.Go(func() { assert.NoError(t, n.Run(t.Context())) })
 	t.Cleanup(running.Wait)
 	require.Eventually(t, func() bool { return len(n.NotReady()) == 0 }, time.Minute, 100*time.Millisecond)
-	return n
+	return a
 }
 
 func TestOverloadedNodeShedsOnlyNewWork(t *testing.T) {
@@ -56,7 +68,7 @@ func TestOverloadedNodeShedsOnlyNewWork(t *testing.T) {
 		n, client := runSlowNode(t), testbubble.Client(t)
 		var wg sync.WaitGroup
 		for range 200 {
-			wg.Go(func() { assert.NoError(t, n.gate.Continue(t.Context(), mesh.DefaultProject)) })
+			wg.Go(func() { assert.NoError(t, n.entry.gate.Continue(t.Context(), mesh.DefaultProject)) })
 		}
 		time.Sleep(time.Millisecond)
 		for _, c := range []struct {

@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls/auth"
@@ -16,7 +13,6 @@ import (
 	"github.com/meridian-sfu/meridian/sfu/description"
 	"github.com/meridian-sfu/meridian/tenant/account"
 	"github.com/meridian-sfu/meridian/tenant/project"
-	"github.com/meridian-sfu/meridian/tenant/registry"
 )
 
 // minSealKey is the number of characters of the shortest seal key.
@@ -41,15 +37,6 @@ func (c *ProjectsConfig) validate() error {
 		errs = append(errs, errors.New("projects.old_seal_key: it only opens projects: set projects.seal_key too"))
 	}
 	return errors.Join(errs...)
-}
-
-// buildRegistry comes before the parts that watch the projects, so that they find those of the node's file, and the API keys change first.
-func (n *Node) buildRegistry(reg prometheus.Registerer) (err error) {
-	n.projects.Watch(n.keys.setProjects)
-	n.registry, err = registry.New(registry.Config{
-		SealKey: n.cfg.Projects.SealKey, OldSealKey: n.cfg.Projects.OldSealKey, File: filepath.Join(n.cfg.DataDir, "projects.json"),
-	}, registry.Deps{Store: n.ownership, Cluster: n.cluster, Table: n.projects, Check: n.cfg.checkSettings, Purge: n.purges.run}, n.log, reg)
-	return err
 }
 
 // checkSettings asks the parts that will use a project's settings for their problems.
@@ -90,7 +77,7 @@ type purge struct {
 // purgeList has the purges of all parts.
 type purgeList []purge
 
-// add appends a purge. Purges run in the order in which the parts are built.
+// add appends a purge. Purges run in that order.
 func (l *purgeList) add(part string, run func(context.Context, mesh.Project) error) {
 	*l = append(*l, purge{part, run})
 }

@@ -6,38 +6,38 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/internal/publicaddr"
+	"github.com/meridian-sfu/meridian/node/reachability"
 )
 
 // This file connects the finder of the public address with its witnesses.
 
-// buildFinder creates the finder, which knows the address of the last run. Until an address is known, the machine's own stands in for it.
-func (n *Node) buildFinder(reg prometheus.Registerer) (err error) {
-	n.finder, err = publicaddr.New(n.cfg.finder(), publicaddr.Deps{
-		Dial: n.cfg.dialer(), Nodes: n.prober.askObservers, Test: n.prober.testAddress, Changed: n.advertiser.followAddress,
-	}, n.log, reg)
-	n.address = publicAddress{cfg: &n.cfg, finder: n.finder}
-	if err != nil || !n.cfg.findsAddress() {
-		return err
+// newPublicAddress creates the finder, which knows the address of the last run. Until an address is known, the
+// machine's own stands in for it. It completes p.cfg with the address for other nodes.
+func newPublicAddress(p *process) (*publicAddress, error) {
+	finder, err := publicaddr.New(p.cfg.finder(), publicaddr.Deps{Dial: p.cfg.dialer()}, p.log, p.reg)
+	if err != nil {
+		return nil, err
 	}
-	n.address.ownAddress = n.cfg.ownAddress()
-	if n.cfg.Mesh.PublicPort != 0 {
-		n.cfg.Mesh.Advertise = netip.AddrPortFrom(n.address.current(), n.cfg.Mesh.PublicPort)
+	pa := &publicAddress{cfg: p.cfg, finder: finder}
+	if p.cfg.findsAddress() {
+		pa.ownAddress = p.cfg.ownAddress()
 	}
-	return nil
+	if p.cfg.Mesh.PublicPort != 0 {
+		p.cfg.Mesh.Advertise = netip.AddrPortFrom(pa.current(), p.cfg.Mesh.PublicPort)
+	}
+	return pa, nil
 }
 
-// buildObservers makes this node a witness for others, whether or not it looks for its own address.
-func (n *Node) buildObservers() {
-	n.observing = cluster.NewObservers(n.cluster, cluster.ObserverDeps{
-		Net: n.mesh, Seeds: n.gossip.Seeds, Called: n.finder.Wake,
-		Knock: func(ctx context.Context, to netip.AddrPort, token [12]byte) { n.checker.Knock(ctx, to, token) },
+// newObservers makes this node a witness for others, whether or not it looks for its own address.
+func newObservers(nodes *cluster.Cluster, members *membership, checker *reachability.Checker) *cluster.Observers {
+	return cluster.NewObservers(nodes, cluster.ObserverDeps{
+		Net: members.mesh, Seeds: members.gossip.Seeds, Called: members.address.finder.Wake,
+		Knock: func(ctx context.Context, to netip.AddrPort, token [12]byte) { checker.Knock(ctx, to, token) },
 		Absent: func() (list []cluster.Contact) {
-			for _, p := range n.gossip.Absent() {
+			for _, p := range members.gossip.Absent() {
 				list = append(list, cluster.Contact{Node: p.Node, Addr: p.Address, Seen: p.Seen})
 			}
 			return list

@@ -3,12 +3,15 @@ package node
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/gossip"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/health"
 	"github.com/meridian-sfu/meridian/node/internal/publicaddr"
 	"github.com/meridian-sfu/meridian/node/reachability"
 	"github.com/meridian-sfu/meridian/sfu"
@@ -17,11 +20,32 @@ import (
 // addressTestTimeout is how long a node waits for a test packet. Another node needs two round trips and a half to send it.
 const addressTestTimeout = 2 * time.Second
 
-// reachability returns the component that asks other nodes to test whether clients can reach this one.
-func (n *Node) reachability() *reachability.Monitor {
+// newReachabilityMonitor creates the component that asks other nodes to test whether clients can reach this one.
+func (l layers) newReachabilityMonitor() *reachability.Monitor {
 	return &reachability.Monitor{
-		Checker: n.checker, Node: n.cfg.ID, Addresses: n.prober.clientAddresses, Others: n.members.witnesses, Delay: n.cfg.Checks.Reachability,
-		Changed: n.advertiser.addressChanged, Reachable: n.reachable, Log: n.log,
+		Checker: l.mesh.checker, Node: l.cfg.ID, Addresses: l.media.prober.clientAddresses,
+		Others: l.mesh.members.witnesses, Delay: l.cfg.Checks.Reachability,
+		Changed: l.names.advertiser.addressChanged, Reachable: l.reachable, Log: l.log,
+	}
+}
+
+// newHealthMonitor creates the component that takes this node out of the edges while it serves clients badly.
+func newHealthMonitor(p *process, m *meshLayer, prober *reachabilityProber) *health.Monitor {
+	return &health.Monitor{
+		CallSelf: prober.sfu.CallSelf, Interval: p.cfg.Checks.Health, Log: p.log,
+		Others: func() []mesh.NodeID {
+			return slices.DeleteFunc(m.members.witnesses(), func(id mesh.NodeID) bool { return !m.cluster.Alive(id) })
+		},
+		Probe: func(ctx context.Context, witness mesh.NodeID) map[string]string {
+			a := prober.clientAddresses()
+			a.TCP = nil // few clients need it
+			found, err := m.checker.Ask(ctx, witness, a)
+			if err != nil {
+				return nil
+			}
+			return reachability.Judge(a, found)
+		},
+		Changed: func(failing bool) { m.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.Failing = failing }) },
 	}
 }
 
@@ -35,6 +59,13 @@ type reachabilityProber struct {
 	checker   *reachability.Checker
 	address   *publicAddress
 	members   *membership
+}
+
+func newReachabilityProber(p *process, m *meshLayer, media *sfu.SFU) *reachabilityProber {
+	return &reachabilityProber{
+		cfg: p.cfg, gossip: m.gossip, sfu: media, finder: m.address.finder, observing: m.observers, checker: m.checker,
+		address: m.address, members: m.members,
+	}
 }
 
 // clientAddresses returns the addresses at which clients connect to this node.

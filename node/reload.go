@@ -12,6 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/internal/status"
 	"github.com/meridian-sfu/meridian/node/warnings"
 	"github.com/meridian-sfu/meridian/services/webhook"
 	"github.com/meridian-sfu/meridian/sfu/limits"
@@ -44,6 +45,14 @@ func (l *liveConfig) set(started Config, next *Config) {
 
 func (l *liveConfig) adminToken() string { return l.get().HTTP.AdminToken }
 
+// sharedDocument returns what a joining machine needs.
+func (l *liveConfig) sharedDocument() (key string, sealed []byte) {
+	if s := l.get().Shared; s != nil {
+		return s.Key, s.Document.Sealed
+	}
+	return "", nil
+}
+
 // configReloader applies a changed configuration to the running node.
 type configReloader struct {
 	cfg      *Config
@@ -58,9 +67,6 @@ type configReloader struct {
 	invalid atomic.Bool // the latest reload has failed
 }
 
-// Reload calls Config.Reread, applies what can change while the node runs, and names what needs a restart. After an error nothing has changed.
-func (n *Node) Reload() (api.Reloaded, error) { return n.configs.reload() }
-
 func (cr *configReloader) reload() (api.Reloaded, error) {
 	if cr.cfg.Reread == nil {
 		return api.Reloaded{}, errors.New("this node has no configuration file")
@@ -69,13 +75,10 @@ func (cr *configReloader) reload() (api.Reloaded, error) {
 	defer cr.mu.Unlock()
 	result, err := cr.apply("files", cr.reread)
 	if cr.invalid.Store(err != nil); err != nil {
-		cr.log.Error("configuration not reloaded, the previous one stays in force: " + checkAdvice)
+		cr.log.Error("configuration not reloaded, the previous one stays in force: " + status.CheckAdvice)
 	}
 	return result, err
 }
-
-// checkAdvice stands for the error in the log and in /readyz, because a typo can make a secret the name of a key.
-const checkAdvice = "'meridian check-config' says what is wrong"
 
 // reread reads the file again. It keeps the shared configuration in force, whose copy on a full disk may be older.
 func (cr *configReloader) reread() (Config, error) {
@@ -100,7 +103,8 @@ func (cr *configReloader) share(doc sharedconfig.Document) (api.Reloaded, error)
 // warning returns nil if the configuration is in force as it was last read.
 func (cr *configReloader) warning() *warnings.Warning {
 	if cr.invalid.Load() {
-		text := "the configuration was not valid at the last reload, so the node could not restart: correct it, and reload; " + checkAdvice
+		text := "the configuration was not valid at the last reload, so the node could not restart: " +
+			"correct it, and reload; " + status.CheckAdvice
 		return &warnings.Warning{About: warnings.Configuration, Text: text, Urgent: true}
 	}
 	if waiting := cr.needsRestart(); len(waiting) > 0 {

@@ -21,6 +21,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/internal/status"
 )
 
 const (
@@ -43,12 +44,12 @@ type SharedConfig struct {
 //
 // A node's copy is always a committed version, or the first. So if Raft has none or a lower one, as in a new or restored mesh, it gets the copy.
 type sharedFollower struct {
-	cfg       *Config
-	log       *slog.Logger
-	settings  *liveConfig
-	configs   *configReloader
-	ownership *raft.Ownership
-	cluster   *cluster.Cluster
+	cfg      *Config
+	log      *slog.Logger
+	settings *liveConfig
+	configs  *configReloader
+	raft     *raft.Ownership
+	cluster  *cluster.Cluster
 
 	check, tell *cluster.Method[[]byte, api.SharedResult]
 	followed    atomic.Bool // the node has compared its copy with Raft
@@ -59,30 +60,30 @@ type sharedFollower struct {
 	unsaved error        // guarded by mu
 }
 
-func (n *Node) wireSharedConfig() {
-	n.shared = sharedFollower{cfg: &n.cfg, log: n.log, settings: &n.settings, configs: &n.configs, ownership: n.ownership, cluster: n.cluster}
-	service := n.cluster.Service("config", cluster.Limits{RequestBytes: 2 * raft.MaxRecordBytes, AnswerBytes: 2 * raft.MaxRecordBytes, Parallel: 8})
+func newSharedFollower(p *process, m *meshLayer, configs *configReloader) *sharedFollower {
+	sf := &sharedFollower{
+		cfg: p.cfg, log: p.log, settings: p.settings, configs: configs, raft: m.raft, cluster: m.cluster,
+	}
+	const most = 2 * raft.MaxRecordBytes
+	service := m.cluster.Service("config", cluster.Limits{RequestBytes: most, AnswerBytes: most, Parallel: 8})
 	method := func(name string, answer func([]byte) api.SharedResult) *cluster.Method[[]byte, api.SharedResult] {
-		return cluster.NewMethod(service, name, sharedTimeout/2, func(_ context.Context, _ mesh.NodeID, sealed *[]byte) (*api.SharedResult, error) {
-			if n.cfg.Shared == nil {
-				return &api.SharedResult{Reloaded: api.Reloaded{Node: n.cfg.ID}, Ignored: true}, nil
+		serve := func(_ context.Context, _ mesh.NodeID, sealed *[]byte) (*api.SharedResult, error) {
+			if p.cfg.Shared == nil {
+				return &api.SharedResult{Reloaded: api.Reloaded{Node: p.cfg.ID}, Ignored: true}, nil
 			}
 			return new(answer(*sealed)), nil
-		})
+		}
+		return cluster.NewMethod(service, name, sharedTimeout/2, serve)
 	}
-	n.shared.check, n.shared.tell = method("check", n.shared.try), method("tell", n.shared.take)
+	sf.check, sf.tell = method("check", sf.try), method("tell", sf.take)
+	return sf
 }
 
-// current returns what a joining machine needs.
-func (sf *sharedFollower) current() (key string, sealed []byte) {
-	if s := sf.settings.get().Shared; s != nil {
-		return s.Key, s.Document.Sealed
-	}
-	return "", nil
-}
+// Unusable implements status.SharedConfig.
+func (sf *sharedFollower) Unusable() bool { return sf.unusable.Load() }
 
-// upToDate is false while the node may have an API key that was withdrawn.
-func (sf *sharedFollower) upToDate() bool {
+// UpToDate implements status.SharedConfig.
+func (sf *sharedFollower) UpToDate() bool {
 	return sf.cfg.Shared == nil || sf.followed.Load() && !sf.unusable.Load()
 }
 
@@ -90,7 +91,7 @@ func (sf *sharedFollower) run(ctx context.Context) error {
 	var logged logonce.Latest
 	for {
 		var retry <-chan time.Time
-		_, _, changed := sf.ownership.Records()
+		_, _, changed := sf.raft.Records()
 		err := sf.follow(ctx)
 		if logged.IsNew(err) {
 			sf.log.Error("cannot follow the shared configuration", "err", err)
@@ -108,15 +109,15 @@ func (sf *sharedFollower) run(ctx context.Context) error {
 }
 
 func (sf *sharedFollower) follow(ctx context.Context) error {
-	if !sf.ownership.CaughtUp() {
+	if !sf.raft.CaughtUp() {
 		return nil
 	}
-	if own := sf.settings.get().Shared.Document; own.Version > sf.ownership.Record(sharedRecord).Version {
+	if own := sf.settings.get().Shared.Document; own.Version > sf.raft.Record(sharedRecord).Version {
 		if err := sf.put(ctx, own); err != nil && !errors.Is(err, raft.ErrStaleVersion) {
 			return err
 		}
 	}
-	record := sf.ownership.Record(sharedRecord)
+	record := sf.raft.Record(sharedRecord)
 	if record.Version == 0 { // The view lags, and will change.
 		return nil
 	}
@@ -124,7 +125,7 @@ func (sf *sharedFollower) follow(ctx context.Context) error {
 	sf.followed.Store(true)
 	switch {
 	case sf.unusable.Load():
-		return errors.New("it is not valid on this node: " + checkAdvice)
+		return errors.New("it is not valid on this node: " + status.CheckAdvice)
 	case result.Error != "":
 		return errors.New(result.Error)
 	}
@@ -134,7 +135,7 @@ func (sf *sharedFollower) follow(ctx context.Context) error {
 func (sf *sharedFollower) put(ctx context.Context, doc sharedconfig.Document) error {
 	ctx, cancel := context.WithTimeout(ctx, sharedTimeout)
 	defer cancel()
-	return sf.ownership.Put(ctx, raft.Record{Key: sharedRecord, Version: doc.Version, Data: string(doc.Sealed)})
+	return sf.raft.Put(ctx, raft.Record{Key: sharedRecord, Version: doc.Version, Data: string(doc.Sealed)})
 }
 
 // try checks a proposed version against this node's own configuration.

@@ -8,9 +8,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/sfu"
 	"github.com/meridian-sfu/meridian/sfu/signal"
 	"github.com/meridian-sfu/meridian/sfu/turn"
 )
@@ -88,24 +87,25 @@ func (c *TURNConfig) validate() error {
 	return errors.Join(errs...)
 }
 
-// buildTURN creates the TURN server, which the HTTP server passes connections to.
-func (n *Node) buildTURN(reg prometheus.Registerer) (err error) {
+// newTURN creates the TURN server, which the HTTP server passes connections to.
+func newTURN(p *process, address *publicAddress, media *sfu.SFU) (*turn.Server, error) {
 	current := func() turn.Config {
-		if found := n.address.offered(); len(found) > 0 {
-			return n.cfg.turn(found[0])
+		if found := address.offered(); len(found) > 0 {
+			return p.cfg.turn(found[0])
 		}
-		if strings.Contains(n.cfg.HTTP.ClientURL, publicHost) {
-			return n.cfg.turn(n.address.current())
+		if strings.Contains(p.cfg.HTTP.ClientURL, publicHost) {
+			return p.cfg.turn(address.current())
 		}
-		return n.cfg.turn(netip.Addr{})
+		return p.cfg.turn(netip.Addr{})
 	}
-	n.turn, err = turn.New(current(), turn.Deps{
-		Relay: n.sfu.Relay, Addresses: n.sfu.Addresses, Keys: n.keys.current, URLs: func() []string { return current().URLs },
-	}, n.log, reg)
+	relay, err := turn.New(current(), turn.Deps{
+		Relay: media.Relay, Addresses: media.Addresses, Keys: p.keys.current, URLs: func() []string { return current().URLs },
+	}, p.log, p.reg)
 	if err != nil {
-		return fmt.Errorf("node: turn.udp_port: %w", err)
+		return nil, fmt.Errorf("node: turn.udp_port: %w", err)
 	}
-	return nil
+	p.closers.add(relay.Close)
+	return relay, nil
 }
 
 // iceServers returns the TURN servers for a participant, with credentials that end when the participant leaves this node.

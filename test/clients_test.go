@@ -53,7 +53,8 @@ func TestTryConnection(t *testing.T) {
 			require.NoError(t, pc.SetLocalDescription(offer))
 
 			client := connectionTestClient{make(chan func(*webrtc.PeerConnection) error, 64)}
-			require.NoError(t, n.Try(t.Context(), offer.SDP, client)) // without the client's candidates, like the web page
+			// Like the web app, the client sends no candidates.
+			require.NoError(t, n.Parts().Tester.Try(t.Context(), offer.SDP, client))
 			hang := time.After(patience(t))
 			for {
 				select {

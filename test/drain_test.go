@@ -164,7 +164,8 @@ func TestLastNodeStopsAtOnce(t *testing.T) {
 		case <-time.After(20 * time.Second):
 			t.Fatal("it waits for an hour")
 		}
-		_, err := nodes[0].Join(context.Background(), signal.JoinRequest{Room: "alone", Identity: "bob", Claims: &token.Claims{}})
+		req := signal.JoinRequest{Room: "alone", Identity: "bob", Claims: &token.Claims{}}
+		_, err := nodes[0].Parts().Joiner.Join(context.Background(), req)
 		require.ErrorContains(t, err, "draining")
 	})
 }

@@ -56,13 +56,15 @@ const formatted = -1
 
 // refusalForms has the forms by package, and by the name of the function or type. allRefusals fails for any other that has the status of an error.
 var refusalForms = map[string]map[string]refusalForm{
-	"node": {
+	"node": {"httpapi.New": {part: "others", columns: []int{1}}},
+	"node/internal/admission": {
 		"signal.RefusedError": {part: "joins", columns: []int{1}},
 		"httpapi.Coded":       {part: "WHIP", columns: []int{2, 3}},
-		"httpapi.New":         {part: "others", columns: []int{1}},
-		"httpapi.WriteJSON":   {}, // notCaughtUp, which the page's introduction has
 	},
-	"sfu/localroom": {"signal.RefusedError": {part: "joins", columns: []int{1}}},
+	"node/internal/bridge": {"signal.RefusedError": {part: "joins", columns: []int{1}}},
+	"node/internal/drain":  {"httpapi.New": {part: "others", columns: []int{1}}},
+	"node/internal/status": {"httpapi.WriteJSON": {}}, // notCaughtUp, which the page's introduction has
+	"sfu/localroom":        {"signal.RefusedError": {part: "joins", columns: []int{1}}},
 	"sfu/signal": {
 		"RefusedError":  {part: "joins", columns: []int{1}},
 		"unauthorized":  {part: "joins", status: http.StatusUnauthorized, columns: []int{0}},

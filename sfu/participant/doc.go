@@ -5,7 +5,8 @@
 //	a kind ── Rooms.Enter ─▶ room ── Participant ─▶ the kind: subscriptions, moderation, recordings, data, the roster, the end
 //	       ── Member ──────▶ room: sources, subscriptions, data, attributes, metered bytes, leaving
 //
-// Every kind passes the sequence of admission in node/join.go, and gets its seat from localroom's Registry.Enter. [Rooms.Enter] starts both
+// Every kind passes the sequence of admission in node/internal/admission, and gets its seat from localroom's
+// Registry.Enter. [Rooms.Enter] starts both
 // for a participant without an access token. The request of a WebRTC, WHIP or WHEP client comes from its token instead.
 //
 // # Add a kind

@@ -140,10 +140,8 @@ func (c *Config) codecs(p mesh.Project) []*livekit.Codec {
 	return out
 }
 
-// Info describes the server, for clients and agent workers.
-func (s *Server) Info() *livekit.ServerInfo { return s.cfg.serverInfo() }
-
-func (c *Config) serverInfo() *livekit.ServerInfo {
+// ServerInfo describes the server, for clients and agent workers.
+func (c *Config) ServerInfo() *livekit.ServerInfo {
 	return &livekit.ServerInfo{
 		Edition: livekit.ServerInfo_Standard, Version: c.ServerVersion, Protocol: serverProtocol, Region: string(c.Region),
 		NodeId: "ND_" + string(c.NodeID), DebugInfo: c.SoftwareVersion, AgentProtocol: 1,

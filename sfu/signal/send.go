@@ -23,7 +23,7 @@ func (c *Conn) SendJoin(r JoinResponse) {
 	if c.viewer {
 		r = publicJoin(r)
 	}
-	info := c.cfg.serverInfo()
+	info := c.cfg.ServerInfo()
 	c.regions.pass([]mesh.Participant{r.Participant}) // notes whether it rings
 	c.patient.Store(r.Patient && c.cfg.PatientPingTimeout > c.pingInterval+c.cfg.QuietInterval)
 	var roster *sharedMessage
@@ -65,7 +65,7 @@ func (c *Conn) SendJoin(r JoinResponse) {
 func (c *Conn) SendReconnect(r ReconnectResponse) {
 	c.send(&livekit.SignalResponse{Message: &livekit.SignalResponse_Reconnect{Reconnect: &livekit.ReconnectResponse{
 		IceServers: iceServers(r.ICEServers), ClientConfiguration: clientConfiguration(r.ForceRelay),
-		ServerInfo: c.cfg.serverInfo(), LastMessageSeq: r.LastMessageSequence,
+		ServerInfo: c.cfg.ServerInfo(), LastMessageSeq: r.LastMessageSequence,
 	}}})
 }
 

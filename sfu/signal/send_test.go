@@ -51,7 +51,7 @@ func TestResponses(t *testing.T) {
 		conn.SendRequestResponse(RequestResponse{Reason: RequestNotFound, UpdateAudioTrack: &UpdateAudioTrack{Source: "TR_9", Features: []int32{1}}})
 		conn.SendRequestResponse(RequestResponse{Reason: RequestNotFound, UpdateVideoTrack: &UpdateVideoTrack{"TR_9", 1, 2}})
 
-		info := f.server.cfg.serverInfo()
+		info := f.server.cfg.ServerInfo()
 		for _, want := range []*livekit.SignalResponse{
 			{Message: &livekit.SignalResponse_Reconnect{Reconnect: &livekit.ReconnectResponse{
 				LastMessageSeq: 4, ServerInfo: info, ClientConfiguration: &livekit.ClientConfiguration{ForceRelay: livekit.ClientConfigSetting_ENABLED},

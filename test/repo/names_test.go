@@ -12,7 +12,12 @@ import (
 )
 
 // facing are the packages that read what applications send, and write what they get.
-var facing = []string{"./node", "./node/api", "./sfu/signal", "./sfu/whip", "./sfu/localroom", "./services/calls", "./services/calls/api", "./internal/dispatch"}
+var facing = []string{
+	"./node", "./node/internal/admission", "./node/internal/bridge", "./node/internal/drain", "./node/internal/edge",
+	"./node/internal/roomsapi", "./node/internal/status",
+	"./node/api", "./sfu/signal", "./sfu/whip", "./sfu/localroom", "./services/calls",
+	"./services/calls/api", "./internal/dispatch",
+}
 
 // qualifiedIn lists the functions there that may turn a room's name into a string or back, and why.
 var qualifiedIn = []string{

@@ -1,0 +1,84 @@
+package status
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/services/webhook"
+	"github.com/meridian-sfu/meridian/tenant/token"
+)
+
+// activityTimeout is enough to connect across an ocean and to ask.
+const activityTimeout = 2 * time.Second
+
+// ActivityDeps has what NewActivity builds on.
+type ActivityDeps struct {
+	Cluster  *cluster.Cluster
+	Audit    *audit.Log
+	Webhooks *webhook.Webhooks
+	KeysUsed func(selected func(key string) bool) map[string]time.Time
+}
+
+// Activity collects for the console what each node remembers: its audit log, the uses of API keys, and deliveries of
+// webhooks.
+type Activity struct {
+	deps ActivityDeps
+
+	lines    *cluster.Method[audit.Query, []audit.Line]
+	projects *cluster.Method[mesh.Project, api.Activity]
+}
+
+// NewActivity creates the collector, and registers its service with the cluster.
+func NewActivity(deps ActivityDeps) *Activity {
+	a := &Activity{deps: deps}
+	s := deps.Cluster.Service("activity", cluster.Limits{RequestBytes: 8 << 10, AnswerBytes: 2 << 20, Parallel: 32})
+	a.lines = cluster.NewMethod(s, "audit", activityTimeout,
+		func(_ context.Context, _ mesh.NodeID, q *audit.Query) (*[]audit.Line, error) {
+			return new(deps.Audit.Recent(*q)), nil
+		})
+	a.projects = cluster.NewMethod(s, "project", activityTimeout,
+		func(_ context.Context, _ mesh.NodeID, id *mesh.Project) (*api.Activity, error) {
+			return a.own(*id), nil
+		})
+	return a
+}
+
+func (a *Activity) own(id mesh.Project) *api.Activity {
+	out := &api.Activity{KeysUsed: a.deps.KeysUsed(func(key string) bool { return token.ProjectOf(key) == id })}
+	for _, try := range a.deps.Webhooks.Attempts(id) {
+		out.Deliveries = append(out.Deliveries, api.Delivery{
+			Time: try.Time, Node: a.deps.Cluster.Self(), ID: try.ID, Event: try.Name, Receiver: try.Host, Attempts: try.Count,
+			Problem: try.Problem,
+		})
+	}
+	for _, s := range a.deps.Webhooks.Status() {
+		if s.Project == id {
+			out.Waiting += s.Waiting
+		}
+	}
+	return out
+}
+
+// OfProject is api.Deps.Activity.
+func (a *Activity) OfProject(ctx context.Context, id mesh.Project) ([]api.Activity, []mesh.Missing) {
+	return answersOf(a.projects.Gather(ctx, &id))
+}
+
+// AuditLines is api.Deps.ReadAudit.
+func (a *Activity) AuditLines(ctx context.Context, q audit.Query) ([]audit.Line, []mesh.Missing) {
+	parts, missing := answersOf(a.lines.Gather(ctx, &q))
+	return slices.Concat(parts...), missing
+}
+
+func answersOf[A any](answered []cluster.Result[A], missing []mesh.Missing) ([]A, []mesh.Missing) {
+	answers := make([]A, len(answered))
+	for i, r := range answered {
+		answers[i] = *r.Answer
+	}
+	return answers, missing
+}
