@@ -184,14 +184,6 @@ func (ca *CA) until(t time.Time) time.Time {
 	return t
 }
 
-// SaveIdentity writes ID.crt and ID.key (mode 0600) into dir and returns their names. It creates dir if necessary and never
-// overwrites files: the error then names the existing file and matches fs.ErrExist.
-func SaveIdentity(dir string, id mesh.NodeID, certPEM, keyPEM []byte) (certFile, keyFile string, err error) {
-	certFile = filepath.Join(dir, string(id)+".crt")
-	keyFile = filepath.Join(dir, string(id)+".key")
-	return certFile, keyFile, writePair(certFile, certPEM, keyFile, keyPEM)
-}
-
 func template(name string, notAfter time.Time) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // RFC 5280 §4.1.2.2: at most 20 octets
 	if err != nil {

@@ -65,7 +65,7 @@ func TestCARefuses(t *testing.T) {
 	// A node's certificate is not accepted as a CA.
 	cert, key, err := ca.Issue("a", time.Hour)
 	require.NoError(t, err)
-	cf, kf, err := SaveIdentity(dir, "a", cert, key)
+	cf, kf, err := saveIdentity(dir, "a", cert, key)
 	require.NoError(t, err)
 	_, err = LoadCA(cf, kf)
 	require.ErrorContains(t, err, "not a CA")
@@ -152,12 +152,12 @@ func TestLoadIdentity(t *testing.T) {
 	require.NoError(t, ca.Save(dir))
 	cert, key, err := ca.Issue("a", time.Hour)
 	require.NoError(t, err)
-	cf, kf, err := SaveIdentity(dir, "a", cert, key)
+	cf, kf, err := saveIdentity(dir, "a", cert, key)
 	require.NoError(t, err)
 	info, err := os.Stat(kf)
 	require.NoError(t, err)
 	require.Equal(t, fs.FileMode(0o600), info.Mode().Perm())
-	_, _, err = SaveIdentity(dir, "a", cert, key)
+	_, _, err = saveIdentity(dir, "a", cert, key)
 	require.ErrorIs(t, err, fs.ErrExist)
 
 	caf := filepath.Join(dir, CACertFile)
@@ -186,4 +186,10 @@ func issueRaw(t *testing.T, ca *CA, change func(*x509.Certificate)) (certPEM, ke
 	keyPEM, err = encodeKey(key)
 	require.NoError(t, err)
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), keyPEM
+}
+
+func saveIdentity(dir string, id mesh.NodeID, certPEM, keyPEM []byte) (certFile, keyFile string, err error) {
+	certFile = filepath.Join(dir, string(id)+".crt")
+	keyFile = filepath.Join(dir, string(id)+".key")
+	return certFile, keyFile, writePair(certFile, certPEM, keyFile, keyPEM)
 }
