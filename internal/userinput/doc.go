@@ -1,6 +1,6 @@
 // Package userinput parses input written by people: YAML files, durations, and misspelled names, also in HTTP requests.
 //
-//	file ── text: UTF-8 or UTF-16 ──▶ parse ── check against the Go type ──▶ value, and every problem with its line and how to fix it
+//	file ── decode ──▶ parse ── check against the Go type ──▶ value, and each problem with its line and its fix
 //
 // # Entry points
 //

@@ -1,4 +1,4 @@
-// Package matroska writes and reads Matroska and WebM as a stream: without seeking, an index or the size of the segment.
+// Package matroska writes and reads Matroska and WebM as a stream: without seeking, an index or the segment's size.
 //
 // # Entry points
 //
