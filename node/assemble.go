@@ -123,7 +123,7 @@ func (a *assembly) node() *Node {
 		address: a.mesh.address, advertiser: a.names.advertiser, readiness: a.services.readiness,
 		reloader: a.services.reloader, drainer: a.ops.drainer,
 		parts: Parts{
-			Gossip: a.mesh.gossip, Ownership: a.mesh.raft, Cascade: a.media.cascade, Upstreams: a.media.upstreams,
+			Gossip: a.mesh.gossip, Raft: a.mesh.raft, Cascade: a.media.cascade, Upstreams: a.media.upstreams,
 			Directory: a.media.directory, Rooms: a.media.rooms, Entrance: a.entry.admitter,
 			Joiner: a.entry.joiner, Tester: a.entry.joiner, Reachability: a.newReachabilityMonitor(),
 		},

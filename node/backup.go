@@ -13,7 +13,7 @@ import (
 
 // Stores says where the node stores things, for the commands of this module that back them up and restore them.
 func (c *Config) Stores() backup.Node {
-	a := c.Admission()
+	a := c.PKI()
 	n := backup.Node{
 		ID: c.ID, Region: c.Region, Release: c.Version, DataDir: c.DataDir, Renews: a.IssuerFile != "" || a.TokenFile != "",
 		Postgres: c.Calls.Database, DatabaseNode: c.Calls.DatabaseNode, Storage: c.Media.Recording.Storage, Seals: c.Projects.SealKey != "",

@@ -51,7 +51,7 @@ func (rp *reachabilityProber) examine(ctx context.Context) []api.Finding {
 	var reachable []api.Finding
 	var wg sync.WaitGroup
 	wg.Go(func() { reachable = rp.examineReachability(ctx, rp.members.witnesses(), netip.AddrPort{}) })
-	o.reportVisits(visitAll(ctx, rp.cfg.Admission(), seeds))
+	o.reportVisits(visitAll(ctx, rp.cfg.PKI(), seeds))
 	wg.Wait()
 	return append(o.findings, reachable...)
 }
@@ -69,7 +69,7 @@ func Examine(ctx context.Context, cfg Config) []api.Finding {
 		return o.findings
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	identity := cfg.Admission()
+	identity := cfg.PKI()
 	seeds := slices.DeleteFunc(slices.Clone(cfg.Mesh.Seeds), func(seed string) bool { return cfg.isSelf(ctx, seed) })
 	members := visitAll(ctx, identity, seeds)
 	o.reportVisits(members)

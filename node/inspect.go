@@ -15,7 +15,7 @@ import (
 // Parts contains the components of a node, for programs that run a node and inspect it, such as the tests in package test.
 type Parts struct {
 	Gossip       *gossip.Gossip
-	Ownership    *raft.Ownership
+	Raft         *raft.Ownership
 	Cascade      *cascade.Cascade
 	Upstreams    *upstream.Router
 	Directory    *directory.Directory

@@ -66,7 +66,7 @@ func newMeshLayer(p *process) (*meshLayer, error) {
 		return nil, err
 	}
 	nodes.UseQuorum(func() bool { return group.Status().Ready })
-	certificates, err := pki.New(p.cfg.Admission(), pki.Deps{
+	certificates, err := pki.New(p.cfg.PKI(), pki.Deps{
 		Net: network, Cluster: nodes, Members: g.Members, Audit: p.audit.Add, Shared: p.settings.sharedDocument,
 		Remembers: func(id mesh.NodeID) bool {
 			_, known := g.Remembered(id)

@@ -10,8 +10,8 @@ import (
 	"github.com/meridian-sfu/meridian/cluster/raft"
 )
 
-// Admission returns the configuration for the node's certificate. Call pki.Obtain with it before New.
-func (c *Config) Admission() pki.Config {
+// PKI returns the configuration for the node's certificate. Call pki.Obtain with it before New.
+func (c *Config) PKI() pki.Config {
 	ac := pki.DefaultConfig()
 	ac.Node, ac.Region, ac.Seeds = c.ID, c.Region, c.Mesh.Seeds
 	ac.CAFile, ac.CertFile, ac.KeyFile = c.Mesh.CAFile, c.Mesh.CertFile, c.Mesh.KeyFile

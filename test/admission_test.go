@@ -45,7 +45,7 @@ func TestMeshFromTokens(t *testing.T) {
 
 	cfg := machine("us-east")
 	cfg.Mesh.Bootstrap, cfg.Mesh.IssuerFile = true, file("issuer.pem", string(issuerPEM))
-	require.NoError(t, pki.Obtain(ctx, cfg.Admission(), testLogger(t, "us-east")))
+	require.NoError(t, pki.Obtain(ctx, cfg.PKI(), testLogger(t, "us-east")))
 	var kept lockedBuffer
 	cfg.Audit = &kept
 	nodes := []*testNode{runNode(t, cfg)}
@@ -57,7 +57,7 @@ func TestMeshFromTokens(t *testing.T) {
 		text, err := pki.MintToken(ca, region, 1, time.Hour)
 		require.NoError(t, err)
 		cfg.Mesh.Seeds, cfg.Mesh.JoinTokenFile = seeds, file("token-"+string(region), text)
-		require.NoError(t, pki.Obtain(ctx, cfg.Admission(), testLogger(t, string(region))))
+		require.NoError(t, pki.Obtain(ctx, cfg.PKI(), testLogger(t, string(region))))
 		if region == "eu-west" {
 			nodes = append(nodes, runRevoked(t, cfg, out))
 		} else {
@@ -73,7 +73,7 @@ func TestMeshFromTokens(t *testing.T) {
 	cfg = machine("ap-south")
 	cfg.ID, cfg.Mesh.CertFile, cfg.Mesh.KeyFile = "ap-south-2", filepath.Join(dir, "second.crt"), filepath.Join(dir, "second.key")
 	cfg.Mesh.Seeds, cfg.Mesh.JoinTokenFile = []string{nodes[1].cfg.Mesh.Listen.String()}, used
-	require.ErrorContains(t, pki.Obtain(ctx, cfg.Admission(), testLogger(t, "second")), "was used already")
+	require.ErrorContains(t, pki.Obtain(ctx, cfg.PKI(), testLogger(t, "second")), "was used already")
 
 	// A revoked node loses its links and cannot rejoin with its certificate.
 	list, err := pki.Revoke(ca, "", pki.Revocation{Token: "some other"}, time.Now())
@@ -100,7 +100,7 @@ func TestMeshFromTokens(t *testing.T) {
 		require.Eventuallyf(t, func() bool { return strings.Contains(kept.String(), line) }, patience(t), 10*time.Millisecond,
 			"the audit log of the node with the issuer lacks %s", line)
 	}
-	require.ErrorContains(t, pki.Obtain(ctx, nodes[1].cfg.Admission(), testLogger(t, "eu-west")), "the token is older")
+	require.ErrorContains(t, pki.Obtain(ctx, nodes[1].cfg.PKI(), testLogger(t, "eu-west")), "the token is older")
 }
 
 // runRevoked runs a node that has to stop when it is revoked.

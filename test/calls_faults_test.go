@@ -36,7 +36,8 @@ func TestBlockHoldsAfterARestartWithoutTheDatabase(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		configs := stoppedMeshWithABlock(t)
 		b, c := runNode(t, configs[1]), runReady(t, configs[2])
-		require.Eventually(t, func() bool { return b.Parts().Ownership.CaughtUp() && c.Parts().Ownership.CaughtUp() }, patience(t), 100*time.Millisecond)
+		caughtUp := func() bool { return b.Parts().Raft.CaughtUp() && c.Parts().Raft.CaughtUp() }
+		require.Eventually(t, caughtUp, patience(t), 100*time.Millisecond)
 		inbox, _, err := websocket.Dial(t.Context(), c.url+"/v1/inbox?device=phone&access_token="+userToken(t, "carol"), nil)
 		require.NoError(t, err)
 		defer func() { _ = inbox.CloseNow() }()

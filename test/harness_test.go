@@ -241,7 +241,7 @@ func newTestNode(n *node.Node, cfg node.Config, stop func()) *testNode {
 	cfg.HTTP.ClientURL = cfg.ClientURL()
 	return &testNode{
 		Node: n, cfg: cfg, url: cfg.HTTP.ClientURL, stop: stop,
-		gossip: parts.Gossip, ownership: parts.Ownership, cascade: parts.Cascade, upstreams: parts.Upstreams,
+		gossip: parts.Gossip, ownership: parts.Raft, cascade: parts.Cascade, upstreams: parts.Upstreams,
 		directory: parts.Directory, rooms: parts.Rooms, reachability: parts.Reachability,
 	}
 }

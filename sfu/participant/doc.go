@@ -6,8 +6,8 @@
 //	       ── Member ──────▶ room: sources, subscriptions, data, attributes, metered bytes, leaving
 //
 // Every kind passes the sequence of admission in node/internal/admission, and gets its seat from localroom's
-// Registry.Enter. [Rooms.Enter] starts both
-// for a participant without an access token. The request of a WebRTC, WHIP or WHEP client comes from its token instead.
+// Registry.Enter. [Rooms.Enter] starts both for a participant without an access token. The request of a WebRTC, WHIP or
+// WHEP client comes from its token instead.
 //
 // # Add a kind
 //

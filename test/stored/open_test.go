@@ -68,9 +68,9 @@ func testDataFolder(t *testing.T, folder string) {
 		_, known := parts.Gossip.Remembered(secondNode)
 		assert.True(t, known, "the node remembers the other member")
 		use := raft.TokenUse{Token: want.JoinToken.ID, Uses: want.JoinToken.Uses, Expires: want.JoinToken.Expires, Spender: "new", Now: time.Now().Unix()}
-		assert.ErrorIs(t, parts.Ownership.Spend(t.Context(), use), raft.ErrTokenSpent)
+		assert.ErrorIs(t, parts.Raft.Spend(t.Context(), use), raft.ErrTokenSpent)
 		c.twirp("RoomService/CreateRoom", `{"name":"new"}`)
-		room, _ := parts.Ownership.Lookup("new")
+		room, _ := parts.Raft.Lookup("new")
 		assert.Greater(t, room.Epoch, want.Epoch, "no epoch is used twice")
 		assert.NoError(t, connect(t, other, cfg))
 		assert.ErrorIs(t, connect(t, revoked, cfg), meshnet.ErrCertificateRefused)

@@ -101,7 +101,7 @@ func CheckData(cfg node.Config) (running bool, err error) {
 	if running, err = node.DryRunData(cfg); !running {
 		return false, err
 	}
-	enrollment := cfg.Admission()
+	enrollment := cfg.PKI()
 	if err := enrollment.Usable(); errors.Is(err, pki.ErrOtherNode) {
 		return true, fmt.Errorf("%s is in use, and %w: correct node.id or data_dir", cfg.DataDir, err)
 	}
@@ -167,7 +167,7 @@ func (r *Findings) checkDir(key, dir string) {
 // checkIdentity checks the node's certificate, or the means to get one.
 func (r *Findings) checkIdentity(cfg *node.Config) {
 	m := cfg.Mesh
-	enrollment := cfg.Admission()
+	enrollment := cfg.PKI()
 	err := enrollment.Usable()
 	renews := m.IssuerFile != "" || m.JoinTokenFile != ""
 	switch {

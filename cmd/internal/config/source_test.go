@@ -106,7 +106,7 @@ func TestNodeCreatesItsCAOnce(t *testing.T) {
 	var issuers [2][]byte
 	for i := range issuers {
 		require.NoError(t, f.CreateCA(quiet))
-		require.NoError(t, pki.Obtain(t.Context(), cfg.Admission(), quiet))
+		require.NoError(t, pki.Obtain(t.Context(), cfg.PKI(), quiet))
 		issuers[i], err = os.ReadFile(cfg.Mesh.IssuerFile)
 		require.NoError(t, err)
 	}

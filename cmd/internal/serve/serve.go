@@ -109,7 +109,7 @@ func reloadAt(ctx context.Context, signals <-chan os.Signal, n *node.Node) {
 
 // obtainCertificate is pki.Obtain, but neither spends a token nor replaces another node's certificate in a folder that this node cannot use.
 func obtainCertificate(ctx context.Context, cfg node.Config, log *slog.Logger) error {
-	enrollment := cfg.Admission()
+	enrollment := cfg.PKI()
 	if errors.Is(enrollment.Usable(), pki.ErrOtherNode) {
 		if _, err := config.CheckData(cfg); err != nil {
 			return fmt.Errorf("data_dir: %w", err)
