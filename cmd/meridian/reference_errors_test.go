@@ -85,7 +85,7 @@ var refusalForms = map[string]map[string]refusalForm{
 		"map[string]int": {}, // see twirpCodes
 		"outcomeOf":      {}, // for the audit log
 	},
-	"calls": {
+	"services/calls": {
 		"Refusal": {part: "calls", columns: []int{1}},
 		"":        {part: "calls", columns: []int{2}}, // the table in refusalOf
 	},
