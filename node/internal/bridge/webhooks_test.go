@@ -22,7 +22,8 @@ func TestWebhookEvents(t *testing.T) {
 	s := mesh.Source{ID: "TR_1", Kind: mesh.Video, Type: mesh.SourceCamera}
 	seen := map[string]bool{}
 	for _, name := range eventNames {
-		e := api.RoomEvent{Name: name, Time: time.Unix(100, 0), Room: api.RoomInfo{Room: mesh.Room{Name: "red", ID: "RM_1"}, Participants: 1}}
+		room := api.RoomInfo{Room: mesh.Room{Name: "red", ID: "RM_1"}, Participants: 1}
+		e := api.RoomEvent{Name: name, Time: time.Unix(100, 0), Room: room}
 		if !strings.HasPrefix(name, "room") {
 			e.Participant = &p
 		}
@@ -36,7 +37,8 @@ func TestWebhookEvents(t *testing.T) {
 		seen[id] = true
 		var got livekit.WebhookEvent
 		require.NoError(t, protojson.Unmarshal(body, &got))
-		require.Equal(t, []any{id, name, int64(100), "red", "RM_1"}, []any{got.Id, got.Event, got.CreatedAt, got.Room.Name, got.Room.Sid})
+		require.Equal(t, []any{id, name, int64(100), "red", "RM_1"},
+			[]any{got.Id, got.Event, got.CreatedAt, got.Room.Name, got.Room.Sid})
 		require.Equal(t, e.Participant != nil, got.Participant.GetIdentity() == "alice")
 		require.Equal(t, e.Source != nil, got.Track.GetSource() == livekit.TrackSource_CAMERA)
 		e.Time = time.Unix(200, 0)
