@@ -99,7 +99,7 @@ func (cm *CertManager) respond(ctx context.Context, w requester, req *admissionp
 			return kindRenew, cm.certify(w.member, w.region, body.Renew.GetCsr())
 		}
 	case *admissionpb.Request_Revocations:
-		a = cm.compareList(w, body.Revocations.GetStatement())
+		a = cm.compareList(w, body.Revocations.GetStatement(), req.GetVersion())
 		a.NotMember = req.GetAbout() != "" && !cm.knows(mesh.NodeID(req.GetAbout()))
 		return kindRevocations, a
 	}
@@ -208,18 +208,19 @@ func (cm *CertManager) certify(node mesh.NodeID, region mesh.Region, csr []byte)
 	return &admissionpb.Answer{Code: admissionpb.Code_CODE_OK, Chain: chain, Cas: cm.deps.Net.Identity().CAs()}
 }
 
-// compareList accepts a newer list of revocations, or returns ours if that is newer. The list is not secret: revoked nodes may read
-// it.
-func (cm *CertManager) compareList(w requester, text string) *admissionpb.Answer {
+// compareList takes a list of revocations, and returns those that its sender may lack. The lists are not secret:
+// revoked nodes may read them.
+func (cm *CertManager) compareList(w requester, text string, version uint32) *admissionpb.Answer {
 	r, err := parseRevoked(cm.deps.Net.Identity(), text)
 	if err != nil {
 		return refuse(admissionpb.Code_CODE_INVALID, "%v", err)
 	}
-	a := &admissionpb.Answer{Code: admissionpb.Code_CODE_OK}
-	if mine := cm.list(); mine.number() > r.number() {
-		a.Revocations = &admissionpb.Revocations{Statement: mine.text}
-	} else if err := cm.applyRevocations(w, r); err != nil {
+	if err := cm.applyRevocations(w, r); err != nil {
 		return refuse(admissionpb.Code_CODE_UNAVAILABLE, "%v", err)
+	}
+	a := &admissionpb.Answer{Code: admissionpb.Code_CODE_OK}
+	if news := cm.list().newsFor(r, version); news != "" {
+		a.Revocations = &admissionpb.Revocations{Statement: news}
 	}
 	return a
 }

@@ -18,7 +18,7 @@ type Config struct {
 	TokenFile string
 	// IssuerFile holds an issuer, with which this node certifies others and itself. Optional.
 	IssuerFile string
-	// RevokedFile stores the list of revocations. Required.
+	// RevokedFile stores the latest list of revocations, and that name with ".kept" all that are in force. Required.
 	RevokedFile string
 	// Seeds are members to join through, as host:port.
 	Seeds []string

@@ -29,7 +29,10 @@ func (temporaryError) Is(target error) bool { return target == errTemporary }
 func temporary(format string, args ...any) error { return temporaryError{fmt.Errorf(format, args...)} }
 
 const (
-	wireVersion     = 1
+	wireVersion = 2
+	// severalListsVersion is the first in which an answer may have more than one list of revocations.
+	severalListsVersion = 2
+
 	exchangeTimeout = 20 * time.Second // one request and its answer, including forwarding within the mesh
 	lookupTimeout   = 3 * time.Second
 	maxClockError   = 5 * time.Minute // certificates become valid this much before they are issued

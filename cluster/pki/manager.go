@@ -99,6 +99,9 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*C
 	if cm.revoked, err = cfg.readRevoked(id); err != nil { // signed by an old CA, or damaged
 		log.Warn("ignoring the stored list of revocations: other nodes will send it", "err", err)
 	}
+	if cm.revoked.list != nil { // The list may have been copied here while the node was stopped.
+		cm.complain("revocations", disk.Replace(cfg.keptFile(), []byte(cm.revoked.lines()), 0o644))
+	}
 	if err := deps.Net.SetIdentity(id.WithRevocations(cm.revoked.list)); err != nil {
 		return nil, err
 	}
@@ -162,10 +165,7 @@ func (cm *CertManager) reload() {
 	cm.complain("files", err)
 	id := cm.deps.Net.Identity()
 	list, err := cm.cfg.readRevoked(id)
-	cm.complain("revocations", err)
-	if err == nil && list.number() > cm.list().number() {
-		cm.complain("revocations", cm.applyRevocations(requester{}, list))
-	}
+	cm.complain("revocations", errors.Join(err, cm.applyRevocations(requester{}, list)))
 	issuer, err := cm.cfg.readIssuer()
 	cm.complain("issuer", err)
 	if err == nil {
@@ -185,9 +185,7 @@ func (cm *CertManager) adopt(actor string, p identityFiles) error {
 	}
 	cm.mu.Lock()
 	before := cm.using
-	if _, err := parseRevoked(id, cm.revoked.text); err != nil {
-		cm.revoked = revoked{} // its CA is no longer trusted
-	}
+	cm.revoked, _ = parseRevoked(id, cm.revoked.lines()) // without those of a CA that is no longer trusted
 	if err = cm.deps.Net.SetIdentity(id.WithRevocations(cm.revoked.list)); err == nil {
 		cm.using = p
 	}
@@ -213,14 +211,14 @@ func (cm *CertManager) list() revoked {
 	return cm.revoked
 }
 
-// applyRevocations applies a newer list of revocations: on this node, in the file, and on the other members. from sent it.
+// applyRevocations adds lists of revocations: on this node, in the files, and on the other members. from sent them.
 func (cm *CertManager) applyRevocations(from requester, r revoked) error {
 	cm.mu.Lock()
-	if r.number() <= cm.revoked.number() {
+	if r = cm.revoked.with(r); r.lines() == cm.revoked.lines() {
 		cm.mu.Unlock()
 		return nil
 	}
-	saved := disk.Replace(cm.cfg.RevokedFile, []byte(r.text+"\n"), 0o644) // written first, because the next list may be written as soon as others see this one
+	saved := cm.cfg.saveRevoked(r) // written first, because the next list may be written as soon as others see this one
 	before := cm.revoked.list
 	cm.revoked = r
 	err := cm.deps.Net.SetIdentity(cm.deps.Net.Identity().WithRevocations(r.list)) // while locked, so that lists are applied in order
@@ -231,9 +229,15 @@ func (cm *CertManager) applyRevocations(from requester, r revoked) error {
 	return errors.Join(err, saved)
 }
 
-// tellAll sends the list of revocations to every member.
+// tellAll sends the lists of revocations to every member.
 func (cm *CertManager) tellAll(ctx context.Context) {
-	for _, r := range cm.member.CallAll(ctx, slices.Collect(maps.Keys(cm.others())), listRequest(cm.list().text)) {
+	for _, l := range cm.list().signed {
+		cm.tellList(ctx, l.text)
+	}
+}
+
+func (cm *CertManager) tellList(ctx context.Context, text string) {
+	for _, r := range cm.member.CallAll(ctx, slices.Collect(maps.Keys(cm.others())), listRequest(text)) {
 		if r.Err == nil {
 			r.Err = cm.take(requester{member: r.Node}, r.Answer)
 		}
@@ -273,7 +277,7 @@ func (cm *CertManager) askForNews(ctx context.Context) {
 	if !addr.IsValid() {
 		return
 	}
-	a, err := exchangeWith(ctx, addr, cm.deps.Net.Identity().FirstCA(), listRequest(cm.list().text))
+	a, err := exchangeWith(ctx, addr, cm.deps.Net.Identity().FirstCA(), listRequest(cm.list().latest()))
 	if err == nil {
 		err = cm.take(requester{from: addr}, a)
 	}
@@ -294,9 +298,9 @@ func (cm *CertManager) anySeed(ctx context.Context) netip.AddrPort {
 	return addrs[rand.IntN(len(addrs))]
 }
 
-// compare sends our list to a member and applies the member's list if that is newer.
+// compare sends our latest list to a member, and applies those in its answer.
 func (cm *CertManager) compare(ctx context.Context, peer mesh.NodeID) error {
-	a, err := cm.ask(ctx, peer, listRequest(cm.list().text))
+	a, err := cm.ask(ctx, peer, listRequest(cm.list().latest()))
 	if err != nil {
 		return err
 	}

@@ -82,20 +82,23 @@ func (c *Config) Usable() error {
 	if region := id.Region(); region != "" && region != c.Region {
 		return fmt.Errorf("%s is a certificate for the region %q, but node.region is %q", c.CertFile, region, c.Region)
 	}
-	r, err := c.readRevoked(id)
-	if err != nil {
-		return nil //nolint:nilerr // the manager reports it while the node runs; other nodes have the list
-	}
+	r, _ := c.readRevoked(id) // The manager reports an error while the node runs; other nodes have the list.
 	return id.WithRevocations(r.list).Revoked()
 }
 
 // revokedByName reports whether the node's own files say that it is revoked. Its issuer must not undo that. A signature
 // would add nothing: whoever can write the list can also delete it.
 func (c *Config) revokedByName() bool {
-	text, _ := userinput.ReadFile(c.RevokedFile)
+	latest, _ := userinput.ReadFile(c.RevokedFile)
+	kept, _ := userinput.ReadFile(c.keptFile())
 	cert, _ := userinput.ReadFile(c.CertFile)
-	var list meshnet.Revocations
-	return meshnet.ReadStatement(revokedKind, strings.TrimSpace(string(text)), &list) == nil && list.RevokesNode(cert)
+	for text := range strings.FieldsSeq(string(latest) + "\n" + string(kept)) {
+		var list meshnet.Revocations
+		if meshnet.ReadStatement(revokedKind, text, &list) == nil && list.RevokesNode(cert) {
+			return true
+		}
+	}
+	return false
 }
 
 // certifySelf signs the certificate with this node's own issuer.

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
-	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // revokedKind starts every list of revocations; the number is its version.
@@ -25,8 +23,7 @@ type Revocation struct {
 }
 
 // Revoke adds an entry to the list of revocations and returns the new list, signed by the CA. list is the result of the previous
-// call, or empty; in a rotation it may be signed by another CA. Only the latest list is in force: entries missing in it are valid
-// again.
+// call, or empty; in a rotation it may be signed by another CA. Nodes keep the entries of earlier lists too.
 func Revoke(ca *meshnet.CA, list string, what Revocation, now time.Time) (string, error) {
 	r := meshnet.Revocations{}
 	if list = strings.TrimSpace(list); list != "" {
@@ -66,7 +63,8 @@ func Tell(ctx context.Context, addr string, ca meshnet.Fingerprint, list string)
 	return refusal(a)
 }
 
-// Consult adds to a list the entries that the member at addr has from the same CA, so that an old copy of the CA's folder lifts no revocation.
+// Consult adds to a list the entries that the member at addr has from the same CA, so that the new list
+// also holds at nodes of release 0.4, which go by the latest alone.
 // It also reports whether node, which may be empty, is unknown there.
 func Consult(ctx context.Context, addr string, ca *meshnet.CA, list string, node mesh.NodeID) (merged string, notMember bool, err error) {
 	req := listRequest("")
@@ -76,68 +74,41 @@ func Consult(ctx context.Context, addr string, ca *meshnet.CA, list string, node
 		return "", false, err
 	}
 	var own, theirs meshnet.Revocations
-	if signed := ca.VerifyStatement(revokedKind, a.GetRevocations().GetStatement(), &theirs) == nil; !signed {
+	for text := range strings.FieldsSeq(a.GetRevocations().GetStatement()) {
+		if one := new(meshnet.Revocations); ca.VerifyStatement(revokedKind, text, one) == nil {
+			theirs.Number = max(theirs.Number, one.Number)
+			mergeEntries(&theirs, one)
+		}
+	}
+	if theirs.Number == 0 {
 		return list, a.GetNotMember(), nil
 	}
 	if err := meshnet.ReadStatement(revokedKind, list, &own); err != nil {
 		return "", false, err
 	}
 	own.Number = max(own.Number, theirs.Number+1)
-	merge(&own.Nodes, theirs.Nodes)
-	merge(&own.Tokens, theirs.Tokens)
-	merge(&own.Issuers, theirs.Issuers)
+	mergeEntries(&own, &theirs)
 	merged, err = ca.SignStatement(revokedKind, own)
 	return merged, a.GetNotMember(), err
 }
 
-func merge[K comparable](into *map[K]int64, from map[K]int64) {
+// mergeEntries adds the entries of one list to another, and reports whether that revokes more.
+func mergeEntries(into, from *meshnet.Revocations) bool {
+	nodes, tokens := merge(&into.Nodes, from.Nodes), merge(&into.Tokens, from.Tokens)
+	return merge(&into.Issuers, from.Issuers) || nodes || tokens
+}
+
+func merge[K comparable](into *map[K]int64, from map[K]int64) (grown bool) {
 	for key, at := range from {
-		add(into, key, time.Unix(max(at, (*into)[key]), 0))
+		if before, ok := (*into)[key]; !ok || at > before {
+			add(into, key, time.Unix(at, 0))
+			grown = true
+		}
 	}
+	return grown
 }
 
 // listRequest returns the request that offers a list of revocations, which may be empty, and asks for a newer one.
 func listRequest(text string) *admissionpb.Request {
 	return &admissionpb.Request{Version: wireVersion, Body: &admissionpb.Request_Revocations{Revocations: &admissionpb.Revocations{Statement: text}}}
-}
-
-// revoked is a list of revocations with its signed text.
-type revoked struct {
-	text string
-	list *meshnet.Revocations // nil if nothing was ever revoked
-}
-
-func (r revoked) number() uint64 {
-	if r.list == nil {
-		return 0
-	}
-	return r.list.Number
-}
-
-// parseRevoked verifies a list against the CAs that id trusts.
-func parseRevoked(id *meshnet.Identity, text string) (revoked, error) {
-	text = strings.TrimSpace(text)
-	if text == "" {
-		return revoked{}, nil
-	}
-	r := revoked{text: text, list: &meshnet.Revocations{}}
-	if err := id.VerifyStatement(revokedKind, text, r.list); err != nil {
-		return revoked{}, fmt.Errorf("list of revocations: %w", err)
-	}
-	return r, nil
-}
-
-// readRevoked reads the stored list. The file does not exist until something is revoked.
-func (c *Config) readRevoked(id *meshnet.Identity) (revoked, error) {
-	b, err := userinput.ReadFile(c.RevokedFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return revoked{}, nil
-	} else if err != nil {
-		return revoked{}, err
-	}
-	r, err := parseRevoked(id, string(b))
-	if err != nil {
-		return r, fmt.Errorf("%s: %w", c.RevokedFile, err)
-	}
-	return r, nil
 }

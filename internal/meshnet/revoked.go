@@ -14,7 +14,7 @@ var ErrRevoked = errors.New("certificate has been revoked")
 
 // Revocations lists what a mesh CA has revoked. It is immutable once an identity uses it.
 type Revocations struct {
-	// Number grows with each edition; the highest is in force.
+	// Number grows with each edition.
 	Number uint64 `json:"number"`
 	// Nodes are revoked with every certificate issued up to the given time, in seconds since 1970. Later certificates are valid.
 	Nodes map[mesh.NodeID]int64 `json:"nodes,omitempty"`

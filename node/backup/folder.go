@@ -43,7 +43,8 @@ const (
 
 // dataFolder has all that a node writes into its data folder. The tests of whole meshes fail if a backup meets anything else.
 var dataFolder = map[string]treatment{
-	"revoked": copied, "revocations": copied, "networks": copied, "usage.json": copied, "meter.json": copied, "key-uses.json": copied,
+	"revoked": copied, "revoked.kept": copied,
+	"revocations": copied, "networks": copied, "usage.json": copied, "meter.json": copied, "key-uses.json": copied,
 	projectsFile: copied, ingressesFolder: copied, sharedconfig.FileName: copied, // encrypted at rest; the node puts their records into Raft again
 	"webhooks": parent, "webhooks/queue.jsonl": copied, // A node drops a last line that is not whole.
 	"calls": parent, keeperFile: copied, hadFile: copied,

@@ -139,7 +139,7 @@ func newCARevokeCommand() *cobra.Command {
 
 --node revokes every certificate the node has now; a new join token admits it again. --issuer revokes an issuer (given by its file, or the
 fingerprint of its certificate) and everything it signed. --token revokes a join token. With --tell alone, the list is signed again and
-sent. Nodes use only the latest list, so --tell first adds the entries of that node's list.`,
+sent. --tell first adds the entries of that node's list. No list lifts an earlier revocation.`,
 		Example: `  meridian ca revoke --dir ./mesh-ca --node eu-west-2 --tell eu-west-1.example.org:7946
   meridian ca revoke --issuer ./issuer.pem`,
 		Args: cobra.NoArgs,
