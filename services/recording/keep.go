@@ -223,10 +223,17 @@ func (s *Service) expireRecordsLocked() {
 func (s *Service) EraseIn(ctx context.Context, in mesh.Project, user string) (ids []string, err error) {
 	s.mu.Lock()
 	found := slices.DeleteFunc(s.allLocked(), func(r *Recording) bool {
-		return r.Node != s.self || r.project() != in || !slices.Contains(r.users(), user)
+		return r.Node != s.self || r.project() != in || len(r.Users) < maxNamed && !slices.Contains(r.users(), user)
 	})
 	s.mu.Unlock()
 	for _, r := range found {
+		if !slices.Contains(r.users(), user) {
+			named, problem := s.timelineNames(ctx, r, user)
+			if err = errors.Join(err, problem); named {
+				ids = append(ids, r.ID)
+			}
+			continue
+		}
 		if deleted, problem := s.eraseFrom(ctx, r, user); !deleted {
 			ids, err = append(ids, r.ID), errors.Join(err, problem)
 		}

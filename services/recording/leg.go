@@ -18,6 +18,7 @@ import (
 )
 
 // maxNamed limits the users without media that a leg notes, because all nodes are told of them.
+// The timeline has the others.
 const maxNamed = 1000
 
 // leg writes the files of one node's stretch of a recording. One goroutine uses it.
@@ -146,7 +147,13 @@ func (l *leg) applyPerson(r *Recording, p *mesh.Participant) *person {
 	audience := r.Request.Kind == OfRoom && (p.Helper() || !p.Permission.CanPublish)
 	if who == nil || who.name != p.Name || who.audience != audience {
 		plain := p.Name == "" && p.Kind == "ingress" && p.Attributes[mesh.IngressAttribute] != ""
-		l.add(timeline.Event{Type: timeline.Joined, Identity: string(p.Identity), Name: p.Name, Audience: audience, Plain: plain})
+		e := timeline.Event{
+			Type: timeline.Joined, Identity: string(p.Identity), Name: p.Name, Audience: audience, Plain: plain,
+		}
+		if user := userOf(p); user != e.Identity {
+			e.User = user
+		}
+		l.add(e)
 	}
 	if who == nil || who.id != p.ID { // it may have returned on another device, with another clock
 		who = &person{id: p.ID, clock: track.NewClock()}

@@ -138,6 +138,7 @@ func (s *Service) releaseLocked(id string) {
 	delete(s.jobs, id)
 	delete(s.paused, id)
 	delete(s.ended, id)
+	delete(s.crowds, id)
 }
 
 // indexLocked lets other nodes find a recording if it is this node's: by its ID, by its room, and until it ends by its files in buckets of requests.

@@ -58,6 +58,7 @@ type Service struct {
 	shares   map[mesh.Project]*share     // guarded by mu
 
 	dirty     map[string]bool      // guarded by mu; IDs whose state on disk is behind
+	crowds    map[string][]uint64  // guarded by mu; of ended ones that an erasure has searched
 	purged    map[purged]bool      // guarded by mu; of the tombstones in records
 	announced map[string]time.Time // guarded by mu; when this process announced the end of those that are still Announcing
 	unfetched map[string]bool      // guarded by mu; IDs that were handed over, whose successor has yet to copy the legs
@@ -78,6 +79,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 		creating: map[string]*Recording{}, orphans: map[string]*Recording{}, shares: map[mesh.Project]*share{},
 		copies: listFiles{dir: filepath.Join(deps.Dir, "copies")}, dirtied: make(chan struct{}, 1), dirty: map[string]bool{}, announced: map[string]time.Time{},
 		purged:    map[purged]bool{},
+		crowds:    map[string][]uint64{},
 		unfetched: map[string]bool{}, outflow: newOutflow(cfg.HLS),
 	}
 	var err error

@@ -44,7 +44,7 @@ type Type string
 const (
 	Began     Type = "began"      // first in each leg: Format, Recording, Project, Room, Node, Start, Policy, Layout
 	Gap       Type = "gap"        // nothing was recorded from At to Until: Reason
-	Joined    Type = "joined"     // Identity, Name, Audience, Plain; repeated in each leg, and when they change
+	Joined    Type = "joined"     // Identity, User, Name, Audience, Plain; repeated in each leg, and when they change
 	Left      Type = "left"       // Identity
 	Consent   Type = "consent"    // Identity, Answer, Policy
 	File      Type = "file"       // a media file begins: File, Identity, Source, Kind, Codec, Encrypted, Channel, Lead
@@ -96,6 +96,7 @@ type Event struct {
 	Layout    string    `json:"layout,omitempty"`
 
 	Identity string   `json:"identity,omitempty"`
+	User     string   `json:"user,omitempty"` // of Joined, if it is not the identity
 	Name     string   `json:"name,omitempty"`
 	Audience bool     `json:"audience,omitempty"` // has a tile only for a picture: a viewer who may not publish, an agent
 	Plain    bool     `json:"plain,omitempty"`    // its picture gets no caption and no frame: an ingress without a name
