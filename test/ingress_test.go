@@ -180,6 +180,7 @@ func TestEncoderFromItsKeyToItsEnd(t *testing.T) {
 			end.do()
 			obs.awaitEnd(t, time.Second)
 			app.awaitIngress(t, us, info.IngressId, ingressInactive, end.cause)
+			update(&livekit.UpdateIngressRequest{Enabled: new(true)})
 		}
 		obs = pushRTMP(t, eu, info.StreamKey)
 		app.awaitIngress(t, us, info.IngressId, ingressPublishing, "")

@@ -217,6 +217,8 @@ func TestWHIPIngressKeyIsWithdrawn(t *testing.T) {
 		_, err := lksdk.NewRoomServiceClient(s.us.http(), testKey, testSecret).RemoveParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: "stage", Identity: "encoder", RevokeTokenTs: time.Now().Unix()})
 		require.NoError(t, err)
 		s.awaitState(t, livekit.IngressState_ENDPOINT_INACTIVE, "removed from the room")
+		requireOfferRefused(t, cameraWithKey(t, key), s.eu, "/whip/v1", http.StatusForbidden, "the ingress is disabled")
+		enable(true)
 
 		camera = goLive("started ended started ended started")
 		_, err = s.api.DeleteIngress(t.Context(), &livekit.DeleteIngressRequest{IngressId: s.info.IngressId})

@@ -28,7 +28,8 @@ var (
 	errWrongKey = httpapi.Coded(http.StatusUnauthorized, "unauthorized", "the stream key is wrong, is for another input type, or its ingress was deleted",
 		"use the stream_key that ListIngress shows, by WHIP for a WHIP_INPUT and by RTMP or SRT for an RTMP_INPUT")
 	errGuessing = httpapi.Coded(http.StatusTooManyRequests, "busy", "too many wrong stream keys came from this address", "try again in a minute")
-	errDisabled = httpapi.Coded(http.StatusForbidden, "forbidden", "the ingress is disabled", "enable it with UpdateIngress")
+	errDisabled = httpapi.Coded(http.StatusForbidden, "forbidden", "the ingress is disabled",
+		"enable it with UpdateIngress, also after a removal of its participant")
 	errNoRoom   = httpapi.Coded(http.StatusForbidden, "forbidden", "the ingress has no room name", "give it one with UpdateIngress")
 	errKeyInUse = httpapi.Coded(http.StatusConflict, "conflict", "two encoders use this stream key, and the one that is sending keeps it",
 		"stop one, or give each an ingress of its own")

@@ -124,6 +124,19 @@ func (s *Service) Delete(ctx context.Context, in mesh.Project, q *livekit.Delete
 	return info, nil
 }
 
+// KeepOut disables the stream keys that lead into a room under an identity, since an encoder reconnects by itself.
+// It needs a quorum only if there is one.
+func (s *Service) KeepOut(ctx context.Context, room mesh.RoomName, id mesh.Identity) error {
+	leadsThere := func(e *entry) bool {
+		return e.info.GetReusable() && e.enabled() && e.room() == room && e.info.GetParticipantIdentity() == string(id)
+	}
+	return s.store.rewrite(ctx, leadsThere, func(e *entry) (*entry, error) {
+		info := proto.CloneOf(e.info)
+		info.Enabled = new(false)
+		return s.store.keys.seal(*e, info)
+	})
+}
+
 // DeleteProject removes the ingresses of a project that is gone.
 func (s *Service) DeleteProject(ctx context.Context, in mesh.Project) error {
 	if s.store.refresh(); !s.store.current() && s.store.hasCopy() {

@@ -80,7 +80,8 @@ func (ra *Rooms) RevokeTokens(ctx context.Context, room mesh.RoomName, id mesh.I
 }
 
 // expel takes a user out of the room's call, so that the user gets no new token. Then it revokes the tokens of each of
-// the user's identities, and disconnects them. found is false if it has met neither a user nor a participant.
+// the user's identities, disconnects them, and disables their stream keys. found is false if it has met neither a user
+// nor a participant.
 func (ra *Rooms) expel(
 	ctx context.Context, room mesh.RoomName, id mesh.Identity, revoke func(mesh.Identity) error,
 ) (found bool, err error) {
@@ -101,8 +102,12 @@ func (ra *Rooms) expel(
 		})
 	}
 	err = disconnecting.Wait()
+	keyErr := ra.deps.Ingresses.KeepOut(ctx, room, id) // Afterwards, so that an encoder leaves as removed.
 	if failed := revoking.Wait(); failed != nil {
 		err = revocationError(failed, "the tokens are revoked")
+	} else if err == nil && keyErr != nil {
+		err = api.Fail(api.ErrUnavailable,
+			"the tokens are revoked, but the participant's ingress may still be enabled: repeat the request")
 	} else if err == nil && undecided != nil {
 		err = api.Fail(api.ErrUnavailable,
 			"the tokens are revoked, but the user is still part of the call: "+undecided.Error()+": repeat the request")
