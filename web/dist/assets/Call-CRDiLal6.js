@@ -1,1 +1,0 @@
-export{t as default}from"./Call-Beb_o78h.js";
