@@ -37,7 +37,8 @@ func summary(turns []*Turn) string {
 	if b.Len() == 0 {
 		return ""
 	}
-	return "| " + stage.Label(servers...) + " | direction | stale video beyond the bound, % | width, px | late or lost speech beyond the bound, % |\n" +
+	return "| " + stage.Label(servers...) + " | direction | stale video beyond the bound, % | width, px | " +
+		"late or lost speech beyond the bound, % |\n" +
 		"|---|---|---|---|---|\n" + b.String()
 }
 

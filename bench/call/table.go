@@ -107,7 +107,8 @@ func table(turns []*Turn, columns []column) string {
 				} else if len(good) == 0 {
 					good, what = all, "counted, because there are no others"
 				}
-				notes = append(notes, fmt.Sprintf("%s, %s: %d of %d rounds on an overloaded machine, %s (%s).", path, stage.Label(server), n, len(all), what, reasons(all)))
+				notes = append(notes, fmt.Sprintf("%s, %s: %d of %d rounds on an overloaded machine, %s (%s).", path,
+					stage.Label(server), n, len(all), what, reasons(all)))
 			}
 			counted[i] = good
 		}

@@ -49,7 +49,8 @@ func WriteTable(w io.Writer, turns []*Turn) error {
 			servers = append(servers, t.Server)
 		}
 		if t.Starved != "" {
-			notes = append(notes, fmt.Sprintf("%s, round %d with %d participants and %v between regions was on a busy machine: %s.", stage.Label(t.Server), t.Round, t.People, t.RTT, t.Starved))
+			notes = append(notes, fmt.Sprintf("%s, round %d with %d participants and %v between regions was on a "+
+				"busy machine: %s.", stage.Label(t.Server), t.Round, t.People, t.RTT, t.Starved))
 		}
 		for _, v := range t.Views {
 			r := row{situation: v.Situation, source: v.Source, people: t.People, lines: t.Lines, screen: t.Screen}
@@ -63,7 +64,8 @@ func WriteTable(w io.Writer, turns []*Turn) error {
 		}
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "| %s | first frame after, ms: p50 | p90 | worst | samples |\n|---|---|---|---|---|\n", stage.Label(servers...))
+	fmt.Fprintf(&b, "| %s | first frame after, ms: p50 | p90 | worst | samples |\n|---|---|---|---|---|\n",
+		stage.Label(servers...))
 	for _, r := range rows {
 		fmt.Fprintf(&b, "| %v |", r)
 		for _, share := range []float64{0.5, 0.9, 1} {

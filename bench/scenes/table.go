@@ -105,7 +105,8 @@ func WriteTable(w io.Writer, runs []*Result) error {
 			b.WriteString("\n")
 			for _, r := range round {
 				if stall := r.Steps[i].Stall; stall > noteStall {
-					notes = append(notes, fmt.Sprintf("%s, %s: the browser had no CPU for %.0f ms.\n", step.Step, stage.Label(r.Server), stall))
+					notes = append(notes, fmt.Sprintf("%s, %s: the browser had no CPU for %.0f ms.\n", step.Step,
+						stage.Label(r.Server), stall))
 				}
 			}
 		}

@@ -119,7 +119,8 @@ func WriteVoices(w io.Writer, all []*Heard) error {
 	}
 	for _, h := range all {
 		name := map[bool]string{true: "yes", false: "no"}[h.Redundant]
-		if _, err := fmt.Fprintf(w, "| %s | %s | %.2f %% | %.0f ms | %d | %d of %d |\n", stage.Label(h.Server), name, h.Concealed*100, h.Kept, h.Asked, h.Again, h.Sent); err != nil {
+		if _, err := fmt.Fprintf(w, "| %s | %s | %.2f %% | %.0f ms | %d | %d of %d |\n", stage.Label(h.Server), name,
+			h.Concealed*100, h.Kept, h.Asked, h.Again, h.Sent); err != nil {
 			return err
 		}
 	}

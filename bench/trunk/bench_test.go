@@ -298,9 +298,9 @@ func (b *Bench) Takes(c Cell) time.Duration {
 	return b.baselineTakes(c) + time.Duration(len(b.cfg.Contestants))*b.takes(c)
 }
 
-// Run measures a cell with every contestant, and repeats the trials that the machine disturbed. A contestant that fails has the
-// error in its outcome, and the others still run. Run returns an error only if ctx ends, or if the cell or the machine cannot be
-// measured.
+// Run measures a cell with every contestant, and repeats the trials that the machine disturbed. A contestant
+// that fails has the error in its outcome, and the others still run. Run returns an error only if ctx ends, or
+// if the cell or the machine cannot be measured.
 func (b *Bench) Run(ctx context.Context, cell Cell, progress Progress) (Result, error) {
 	if progress == nil {
 		progress = func(string, time.Duration) {}

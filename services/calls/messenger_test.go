@@ -14,16 +14,20 @@ import (
 
 // No message of another node crashes this one, nor does what follows from it.
 func FuzzMessages(f *testing.F) {
-	const ring = `{"calls":[{"id":"1","state":"ringing","node":"a","version":1,"invitations":[{"user":"bob","state":"ringing","round":1},{"user":"alice","state":"accepted"}]}]}`
+	const ring = `{"calls":[{"id":"1","state":"ringing","node":"a","version":1,"invitations":[{"user":"bob",` +
+		`"state":"ringing","round":1},{"user":"alice","state":"accepted"}]}]}`
 	f.Add(ring, `{"command":{"call":"1","verb":"accept","user":"bob"}}`)
 	f.Add(ring, `{"command":{"call":"1","verb":"invite","user":"alice","to":[{"user":""},{"user":""}]}}`)
-	f.Add(`{"calls":[null,{"id":"1","state":"ended","invitations":[{},{}]}],"users":[null,{}],"sessions":[{}],"stored":["1"]}`, `{"erase":"bob"}`)
+	f.Add(`{"calls":[null,{"id":"1","state":"ended","invitations":[{},{}]}],"users":[null,{}],"sessions":[{}],`+
+		`"stored":["1"]}`, `{"erase":"bob"}`)
 	f.Add(ring, `{"refusal":{"call":"1","identity":"bob","refused":"limit_reached"}}`)
 	f.Add(ring, `{"receipts":[{"event":"1:ring","user":"bob"}],"room":{"call":"1"}}`)
-	f.Add(`{"interest":{"user":"bob","devices":["1"],"first":true,"watches":true,"settings":{"id":"bob"}},"standing":{"id":"bob","erased":true}}`, ring)
+	f.Add(`{"interest":{"user":"bob","devices":["1"],"first":true,"watches":true,"settings":{"id":"bob"}},`+
+		`"standing":{"id":"bob","erased":true}}`, ring)
 	f.Add(ring, `{"query":{"users":["bob",""],"live":true,"ended":-1,"caller":"bob","rings":-1,"after":{}}}`)
 	f.Add(`{"repeat":{"user":"bob","request":".","reserve":true}}`, `{"crossing":{}}`)
-	f.Add(ring, `{"changed":{"id":"bob","blocked":[""]},"users":[{"id":"bob","blocked":[""]}],"standing":{"id":"bob","sessions":[{}]}}`)
+	f.Add(ring, `{"changed":{"id":"bob","blocked":[""]},"users":[{"id":"bob","blocked":[""]}],`+
+		`"standing":{"id":"bob","sessions":[{}]}}`)
 	f.Fuzz(func(t *testing.T, first, second string) {
 		testbubble.Run(t, func(t *testing.T) { takeMessages(t, first, second) })
 	})

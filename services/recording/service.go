@@ -72,8 +72,10 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 		deps.Pin = func(mesh.RoomName) mesh.Pin { return "" }
 	}
 	s := &Service{
-		cfg: cfg, deps: deps, self: c.Self(), log: log, cluster: c, wake: make(chan struct{}, 1), storage: cfg.storageIn(deps.Folder),
-		spool: storage.NewSpool(filepath.Join(deps.Dir, "spool"), log), files: listFiles{dir: filepath.Join(deps.Dir, "list")},
+		cfg: cfg, deps: deps, self: c.Self(), log: log, cluster: c, wake: make(chan struct{}, 1),
+		storage:   cfg.storageIn(deps.Folder),
+		spool:     storage.NewSpool(filepath.Join(deps.Dir, "spool"), log),
+		files:     listFiles{dir: filepath.Join(deps.Dir, "list")},
 		composers: make(chan struct{}, cfg.Composers), reads: make(chan struct{}, maxReads), origin: newOrigin(),
 		jobs: map[string]*job{}, paused: map[string]*Recording{}, ended: map[string]*Recording{},
 		creating: map[string]*Recording{}, orphans: map[string]*Recording{}, shares: map[mesh.Project]*share{},

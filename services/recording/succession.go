@@ -171,7 +171,8 @@ func (s *Service) handOver(ctx context.Context) {
 	s.mu.Lock()
 	jobs := slices.DeleteFunc(slices.Collect(maps.Values(s.jobs)), func(j *job) bool { return !j.last.Records() })
 	s.mu.Unlock()
-	if len(jobs) == 0 || !slices.ContainsFunc(s.cluster.Members(), func(m mesh.NodeInfo) bool { return m.ID == s.self && m.Draining }) {
+	drains := func(m mesh.NodeInfo) bool { return m.ID == s.self && m.Draining }
+	if len(jobs) == 0 || !slices.ContainsFunc(s.cluster.Members(), drains) {
 		return
 	}
 	group := cluster.HomesAmong(s.recorders(""), string(s.self), askedAtOnce)

@@ -126,7 +126,8 @@ func TestEachProjectHasItsOwnReceivers(t *testing.T) {
 		require.False(t, w.Wanted("quiet"))
 
 		require.NoError(t, w.CheckRequestedBy("shop", Receiver{"http://10.0.0.7/other", key}))
-		require.ErrorIs(t, w.CheckRequestedBy(mesh.DefaultProject, Receiver{"http://10.0.0.7/other", "app"}), errPrivate, "only shop has that server")
+		require.ErrorIs(t, w.CheckRequestedBy(mesh.DefaultProject, Receiver{"http://10.0.0.7/other", "app"}),
+			errPrivate, "only shop has that server")
 		require.ErrorContains(t, w.CheckRequestedBy(mesh.DefaultProject, Receiver{hookURL, key}), "there is no API key")
 		require.ErrorContains(t, w.CheckRequestedBy("shop", Receiver{hookURL, "app"}), "there is no API key")
 

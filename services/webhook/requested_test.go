@@ -62,7 +62,8 @@ func TestRequestedReceiversAreChecked(t *testing.T) {
 			require.ErrorContains(t, err, problem, url)
 		}
 	}
-	require.ErrorContains(t, w.CheckRequestedBy(mesh.DefaultProject, Receiver{"https://app.example.org/x", "old"}), "signing_key")
+	require.ErrorContains(t, w.CheckRequestedBy(mesh.DefaultProject, Receiver{"https://app.example.org/x", "old"}),
+		"signing_key")
 }
 
 // A name may lead anywhere, so the address is checked again at the connection.

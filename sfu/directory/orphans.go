@@ -118,7 +118,9 @@ func (d *Directory) homedHere(rooms []mesh.RoomName) []mesh.RoomName {
 	if len(rooms) == 0 {
 		return nil
 	}
-	nodes := slices.DeleteFunc(slices.Clone(d.cluster.Live()), func(id mesh.NodeID) bool { return id != d.self && !d.cluster.Alive(id) })
+	nodes := slices.DeleteFunc(slices.Clone(d.cluster.Live()), func(id mesh.NodeID) bool {
+		return id != d.self && !d.cluster.Alive(id)
+	})
 	return slices.DeleteFunc(rooms, func(name mesh.RoomName) bool {
 		o, _ := d.deps.Owners.Lookup(name)
 		return !slices.Contains(cluster.HomesAmong(d.cluster.Among(pinOf(o), nodes), string(name), 1), d.self)

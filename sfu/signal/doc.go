@@ -15,7 +15,8 @@
 // # Entry points
 //
 // New and Server (an http.Handler; Handles reports which paths it serves) · Joiner and Session, implemented by package node · Conn, which sends
-// to a client · Broadcast and Roster, which are encoded and compressed once for many clients · StampData for messages on data channels · SourceIDPrefix, QualityOf, AddTrack.Source.
+// to a client · Broadcast and Roster, which are encoded and compressed once for many clients · StampData for
+// messages on data channels · SourceIDPrefix, QualityOf, AddTrack.Source.
 //
 // # Goroutines
 //

@@ -28,8 +28,10 @@ var (
 	errManyPasskeys = httpapi.Coded(http.StatusConflict, "too_many", "the account has 20 passkeys", "remove one first")
 	errManySignIns  = httpapi.Coded(http.StatusTooManyRequests, "too_many",
 		"the account has signed in 16 times within six minutes", "wait a few minutes")
-	errContended = httpapi.Coded(http.StatusServiceUnavailable, "unavailable", "too many requests change the account at once", "send the request again")
-	errNoKey     = httpapi.Coded(http.StatusConflict, "no_key", "the project has no API key to sign a device in with", "its administrator adds one: POST /v1/projects/{id}/keys")
+	errContended = httpapi.Coded(http.StatusServiceUnavailable, "unavailable",
+		"too many requests change the account at once", "send the request again")
+	errNoKey = httpapi.Coded(http.StatusConflict, "no_key",
+		"the project has no API key to sign a device in with", "its administrator adds one: POST /v1/projects/{id}/keys")
 )
 
 func invalid(text string) error {

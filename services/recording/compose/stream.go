@@ -68,8 +68,9 @@ func (j Job) TakesStreams() bool {
 	return !j.Verbatim && (j.AwaitsStreams || slices.ContainsFunc(j.Outputs, func(o Output) bool { return o.Format.Stream() }))
 }
 
-// followLatest takes the streams that Latest has added or removed into Outputs, and reports whether there were any. Outputs and
-// generations only grow, and streams are only removed, so an answer that is out of date changes nothing.
+// followLatest takes the streams that Latest has added or removed into Outputs, and reports whether there
+// were any. Outputs and generations only grow, and streams are only removed, so an answer that is out of date
+// changes nothing.
 func (j *Job) followLatest() (changed bool) {
 	if j.Latest == nil || !j.Live {
 		return false

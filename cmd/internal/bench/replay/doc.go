@@ -1,6 +1,7 @@
 // Package replay is `meridian bench edges`. It replays the calls of people around the world against meshes of some regions, in simulated time, and
 // compares four ways to choose their edge: the map, learning, probing, and the best possible choice. Packages nearest and geo choose, and name the edges to
-// probe, as in a node. bench/ACCURACY.md has the model, docs/operations/edges.md the results, and package world the data.
+// probe, as in a node. bench/ACCURACY.md has the model, docs/operations/edges.md the results, and package
+// world the data.
 //
 //	package world ─────────▶ meshes, networks ──▶ calls ──▶ Report ──▶ table, picture
 //	                         world.go, replay.go            report.go  figure.go
