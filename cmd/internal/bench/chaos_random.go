@@ -98,7 +98,7 @@ func (f *chaosRandomFlags) run(cmd *cobra.Command, s chaos.Schedule) error {
 // writeNode writes the configuration of a node, and returns its command.
 func (f *chaosRandomFlags) writeNode(dir string, m chaos.Machine, addr netip.Addr, fixed []netip.Addr) ([]string, error) {
 	n := &devmesh.Node{ID: m.ID, Region: m.Region, Address: addr.String(), Port: chaos.Port}
-	n.Hooks, n.DrainDeadline, n.Deployed, n.Passkeys = []string{m.Webhook}, chaos.RandomDrainDeadline, true, !m.Previous
+	n.Hooks, n.DrainDeadline, n.Deployed, n.Passkeys = []string{m.Webhook}, chaos.RandomDrainDeadline, true, true
 	n.Adjust = func(c *config.File) {
 		c.DataDir, c.Recording.Storage.Folder, c.Auth.DemoUsers = m.DataDir, m.Recordings, nil
 		c.Keys, c.HTTP.AdminToken, c.Projects.SealKey = map[string]string{chaos.RandomKey: chaos.RandomSecret}, chaos.RandomSecret, chaos.RandomSecret

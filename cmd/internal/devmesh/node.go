@@ -50,8 +50,8 @@ type Node struct {
 	Region   mesh.Region
 	Address  string // default: loopback address
 	Port     int
-	Passkeys bool // Its users can sign in with them. Release 0.3 refuses such a configuration.
-	Ingress  bool // It listens for encoders. Earlier releases refuse such a configuration.
+	Passkeys bool // Its users can sign in with them.
+	Ingress  bool // It listens for encoders.
 	Options
 	child *osprocess.Child // nil until Run starts it
 }

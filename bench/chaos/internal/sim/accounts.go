@@ -11,9 +11,6 @@ import (
 
 // signIn is a user who takes an invitation on a phone and signs in on a laptop, each step at any node. The laptop may then remove the phone.
 func (a *actor) signIn(ctx context.Context) {
-	if len(a.Previous) > 0 { // The last release has no passkeys.
-		return
-	}
 	user := a.newName("member")
 	post := func(path string, body object, into any) bool {
 		return a.change(ctx, a.anyNode(), ruleSignIn, request{http.MethodPost, "/v1/sign-in/" + path, "", body}).decode(into)
