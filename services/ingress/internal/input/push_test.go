@@ -166,10 +166,13 @@ func publish(t *testing.T, l *pipeListener) *fakeEncoder {
 	_, _, err := handshake.DoClient(e, false, false)
 	require.NoError(t, err)
 	counted := bytecounter.NewReadWriter(e)
-	e.writer = rawmessage.NewWriter(counted, counted.Writer, false)
+	e.writer = &rawmessage.Writer{BW: counted, BCW: counted.Writer}
+	e.writer.Initialize()
 	go func() {
 		defer close(e.statuses)
-		for r := message.NewReader(counted, counted.Reader, func(uint32) error { return nil }); ; {
+		r := message.Reader{BR: counted, BCR: counted.Reader, OnAckNeeded: func(uint32) error { return nil }}
+		r.Initialize()
+		for {
 			m, err := r.Read()
 			if err != nil {
 				return
@@ -385,7 +388,8 @@ func (c recordedConn) SetWriteDeadline(time.Time) error { return nil }
 func FuzzIngressRTMP(f *testing.F) {
 	var seed bytes.Buffer
 	counted := bytecounter.NewWriter(&seed)
-	e := fakeEncoder{writer: rawmessage.NewWriter(counted, counted, false)}
+	e := fakeEncoder{writer: &rawmessage.Writer{BW: counted, BCW: counted}}
+	e.writer.Initialize()
 	e.send(byte(message.TypeCommandAMF0), 0, amf("connect", 1.0, amf0.Object{{Key: "app", Value: "live"}}))
 	e.send(byte(message.TypeCommandAMF0), 0, amf("publish", 2.0, nil, "key"))
 	e.send(tagData, 0, amf("onMetaData", amf0.ECMAArray{{Key: "width", Value: 1.0}}))

@@ -42,8 +42,11 @@ type rtmpConn struct {
 func newRTMPConn(conn net.Conn) *rtmpConn {
 	c := &rtmpConn{conn: conn, chunkBytes: 128}
 	c.counted = bytecounter.NewReadWriter(c)
-	c.writer = message.NewWriter(c.counted, c.counted.Writer, false)
-	c.reader = rawmessage.NewReader(c.counted, c.counted.Reader, func(n uint32) error { return c.send(&message.Acknowledge{Value: n}) })
+	c.writer = &message.Writer{BW: c.counted, BCW: c.counted.Writer}
+	c.writer.Initialize()
+	acknowledge := func(n uint32) error { return c.send(&message.Acknowledge{Value: n}) }
+	c.reader = &rawmessage.Reader{BR: c.counted, BCR: c.counted.Reader, OnAckNeeded: acknowledge}
+	c.reader.Initialize()
 	return c
 }
 

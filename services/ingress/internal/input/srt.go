@@ -12,6 +12,7 @@ import (
 	"time"
 
 	srt "github.com/datarhei/gosrt"
+	"github.com/datarhei/gosrt/packet"
 
 	"github.com/meridian-sfu/meridian/internal/streamurl"
 )
@@ -66,7 +67,7 @@ func (l *SRTServer) Serve(ctx context.Context, handle Handler) error {
 		}
 		e := &Encoder{Protocol: SRT, Key: srtKey(request.StreamId()), Remote: addrPort(request.RemoteAddr())}
 		if e.place = pending.enter(e.Remote.Addr(), nil); e.place == nil {
-			request.Reject(srt.REJ_BACKLOG)
+			request.Reject(packet.REJ_BACKLOG)
 			continue
 		}
 		handlers.Go(func() {
@@ -97,7 +98,7 @@ func serveSRT(ctx context.Context, request srt.ConnRequest, e *Encoder, handle H
 		err := errClosed
 		answer.Do(func() {
 			if request.IsEncrypted() && contain(func() error { return request.SetPassphrase(e.Key) }) != nil {
-				request.Reject(srt.REJ_BADSECRET)
+				request.Reject(packet.REJ_BADSECRET)
 				err = errors.New("the SRT passphrase is wrong: set it to the stream key, or leave it out")
 				return
 			}
@@ -110,16 +111,16 @@ func serveSRT(ctx context.Context, request srt.ConnRequest, e *Encoder, handle H
 		return demuxSRT(s, conn)
 	}
 	err := e.serve(ctx, handle)
-	var reason srt.RejectionReason
-	for refusal, code := range map[error]srt.RejectionReason{
-		ErrKey: srt.REJX_UNAUTHORIZED, ErrOverload: srt.REJX_OVERLOAD,
-		ErrForbidden: srt.REJX_FORBIDDEN, ErrConflict: srt.REJX_CONFLICT,
+	var reason packet.RejectionReason
+	for refusal, code := range map[error]packet.RejectionReason{
+		ErrKey: packet.REJX_UNAUTHORIZED, ErrOverload: packet.REJX_OVERLOAD,
+		ErrForbidden: packet.REJX_FORBIDDEN, ErrConflict: packet.REJX_CONFLICT,
 	} {
 		if errors.Is(err, refusal) {
 			reason = code
 		}
 	}
-	answer.Do(func() { request.Reject(cmp.Or(reason, srt.REJX_ISE)) })
+	answer.Do(func() { request.Reject(cmp.Or(reason, packet.REJX_ISE)) })
 }
 
 func (p *puller) srt(s *stream) error {

@@ -15,7 +15,7 @@ var matroskaCodecs = map[frame.Codec]string{
 }
 
 func videoHeader(f videoFormat) matroska.Header {
-	t := matroska.Track{CodecID: matroskaCodecs[f.codec], Width: uint32(f.size.Width), Height: uint32(f.size.Height)}
+	t := matroska.Track{CodecID: matroskaCodecs[f.codec], Width: f.size.Width, Height: f.size.Height}
 	return matroska.Header{Track: t}
 }
 

@@ -74,8 +74,11 @@ func (l *rtmpLink) publish(u *url.URL) error {
 	if _, _, err := handshake.DoClient(l.counted, false, false); err != nil {
 		return err
 	}
-	l.writer = message.NewWriter(l.counted, l.counted.Writer, false)
-	l.reader = message.NewReader(l.counted, l.counted.Reader, func(n uint32) error { return l.Write(&message.Acknowledge{Value: n}) })
+	l.writer = &message.Writer{BW: l.counted, BCW: l.counted.Writer}
+	l.writer.Initialize()
+	acknowledge := func(n uint32) error { return l.Write(&message.Acknowledge{Value: n}) }
+	l.reader = &message.Reader{BR: l.counted, BCR: l.counted.Reader, OnAckNeeded: acknowledge}
+	l.reader.Initialize()
 	app, key := streamurl.SplitRTMP(u)
 	target := amf0.Object{
 		{Key: "app", Value: app},
