@@ -34,7 +34,7 @@ func (t *sessionText) detail(d *report.Detail) {
 	t.line("Samples and events %s", t.period(d.From, d.To))
 	t.table(t.entries(s))
 	t.line("")
-	t.verdicts(d.Verdicts, d.Window)
+	t.verdicts(d.Verdicts, d.Window, s.Participant)
 	t.line("")
 	t.next("Everybody in this meeting", "report", shellFlag("room", s.Room), t.timeFlag("at", s.Began))
 }

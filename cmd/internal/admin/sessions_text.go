@@ -152,7 +152,7 @@ func (t *sessionText) room(r *report.Room) {
 	t.table(rows)
 	t.line("- in the room   ! suffered   # the cause   x no connection   MOS and BAD are of the whole session")
 	t.line("")
-	t.verdicts(r.Verdicts, r.Window)
+	t.verdicts(r.Verdicts, r.Window, r.Sessions...)
 }
 
 // axisOf draws a participant's row. Whatever touches a cell marks it, so that a short stretch is seen on a long axis.
@@ -190,11 +190,33 @@ func axisOf(p *report.Participant, r *report.Room) string {
 	return string(cells)
 }
 
-func (t *sessionText) verdicts(verdicts []verdict.Verdict, w report.Window) {
+const whyNoVerdict = "Moments that are too short get none, nor do the first 15 s of a connection or a camera, " +
+	"or a steady long RTT."
+
+// verdicts lists the verdicts, and the sessions that have none although some of their time was bad.
+func (t *sessionText) verdicts(verdicts []verdict.Verdict, w report.Window, sessions ...report.Participant) {
 	for _, v := range verdicts {
 		t.line("%s to %s: %s", t.clock(v.From), t.clock(v.To), v.Text)
 	}
-	if len(verdicts) == 0 {
+	var names []string
+	outside := ""
+	for i := range sessions {
+		s := &sessions[i]
+		concerns := func(v verdict.Verdict) bool { return v.Session == s.Session || slices.Contains(v.Affected, s.Session) }
+		if s.BadShare == 0 || slices.ContainsFunc(verdicts, concerns) {
+			continue
+		}
+		if names = append(names, whoCell(&s.Who)); s.Began.Before(w.From) || s.Until.After(w.To) {
+			outside = " It may lie outside this period."
+		}
+	}
+	if len(names) > 4 {
+		names = append(names[:3], fmt.Sprintf("and %d more", len(names)-3))
+	}
+	if len(names) > 0 {
+		t.line("No diagnosis for the bad time of %s.%s", strings.Join(names, ", "), outside)
+		t.line(whyNoVerdict)
+	} else if len(verdicts) == 0 {
 		t.line("No bad stretch was found.")
 	}
 	if w.Incomplete {

@@ -22,6 +22,7 @@ func TestRoomOnATimeAxis(t *testing.T) {
 	person := func(id, name string, from, to int, events ...session.Event) report.Participant {
 		timeline := session.Timeline{
 			Who:   session.Who{Session: mesh.ParticipantID("PA_" + id), Identity: mesh.Identity(id), Name: name},
+			Began: second(from), Until: second(to),
 			Stays: []session.Stay{{Began: second(from), Until: second(to)}},
 		}
 		return report.Participant{Summary: report.Summary{Timeline: timeline, MOS: 4.2, BadShare: 0.05}, Events: events}
@@ -45,12 +46,31 @@ Bob (b)          -------###--------------                                4.20  5
 - in the room   ! suffered   # the cause   x no connection   MOS and BAD are of the whole session
 
 15:02:10 to 15:02:40: Bob's upload lost 12 %\x1b[2J
+No diagnosis for the bad time of 王芳 (c).
+`+whyNoVerdict+`
 
 The samples around the longest bad stretch:
   meridian sessions show PA_b --from 2026-03-01T15:01:40+01:00 --to 2026-03-01T15:03:10+01:00 --url https://a.org
 Other meetings in this room:
   meridian sessions --room 'stand up' --url https://a.org
 `, text.text.String())
+}
+
+func TestBadTimeWithoutAVerdictIsNotDenied(t *testing.T) {
+	show := func(badShare float64, shown time.Duration) string {
+		d := report.Detail{Window: report.Window{From: meetingBegan, To: meetingBegan.Add(shown)}}
+		d.Session.Identity, d.Session.Began, d.Session.Until = "alice", meetingBegan, meetingBegan.Add(time.Hour)
+		d.Session.MOS, d.Session.BadShare = 3.8, badShare
+		text := sessionText{zone: time.UTC}
+		text.detail(&d)
+		return text.text.String()
+	}
+	require.Contains(t, show(0, time.Hour), "No bad stretch was found.")
+	bad := show(0.153, time.Hour)
+	require.NotContains(t, bad, "No bad stretch")
+	require.Contains(t, bad, "No diagnosis for the bad time of alice.\nMoments that are too short")
+	require.NotContains(t, bad, "outside this period")
+	require.Contains(t, show(0.153, time.Minute), "outside this period")
 }
 
 func TestSamplesAndEventsInOneTable(t *testing.T) {
