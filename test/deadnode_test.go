@@ -16,6 +16,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
@@ -60,6 +61,9 @@ func TestGatheredAnswersNameTheNodeThatTheyLack(t *testing.T) {
 		configs := auditedMachines(t)
 		a, b, c := runReady(t, configs[0]), runReady(t, configs[1]), runReady(t, configs[2])
 		requireOneMesh(t, 3, a, b, c)
+		require.Eventually(t, func() bool {
+			return succeeds[api.Mesh](t, a, testAdminToken, "GET", "/v1/mesh", nil).FailureTolerance == 1
+		}, patience(t), time.Second)
 		shop := a.newApplication(t, "shop")
 		a.newApplication(t, "trial")
 		backend := shop.sign(t, token.Claims{Grant: token.Grant{RoomCreate: true, RoomRecord: true}})

@@ -15,10 +15,16 @@ type meshStatus struct {
 	api.Status
 	Drift         []api.Drift              `json:"drift,omitempty"`
 	OtherWarnings map[mesh.NodeID][]string `json:"warnings_of_other_nodes,omitempty"`
+
+	lastRegions map[mesh.NodeID]mesh.Region // of the missing nodes
 }
 
 func (s *meshStatus) addOthers(m *api.Mesh) {
 	s.Drift, s.OtherWarnings = m.Drift, map[mesh.NodeID][]string{}
+	s.lastRegions = map[mesh.NodeID]mesh.Region{}
+	for _, d := range m.Missing {
+		s.lastRegions[d.Node] = d.Region
+	}
 	for _, v := range m.Views {
 		switch {
 		case v.Node == s.Node:

@@ -58,6 +58,13 @@ func printStatus(out io.Writer, s *meshStatus) error {
 		}
 		p("%s\t%s\t%s\t%s\t%d\t%.0f %%\t%s\t%s\n", n.ID, n.Region, state, rttText(n.RTTMs), n.Participants, 100*n.CPU, n.URL, n.Version)
 	}
+	if s.Redundancy != nil {
+		for _, d := range s.Redundancy.Missing {
+			if !slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.ID == d.Node }) {
+				p("%s\t%s\tmissing\t-\t-\t-\t-\t-\n", d.Node, cmp.Or(s.lastRegions[d.Node], "-"))
+			}
+		}
+	}
 	if len(s.Links) > 0 {
 		p("\nLINK TO\tSTATE\tRTT\tLOSS\tAFTER REPAIR\tLANES\tSENDING\tCARRIES\tQUEUE\tWITHHELD\tRECEIVING\tDROPPED\n")
 	}

@@ -43,6 +43,17 @@ func TestStatusWithoutLeader(t *testing.T) {
 	require.Contains(t, out.String(), "Ownership: leader none, term 5, voters a b; this node is voter\nIt waits for an election\nRunning calls continue.")
 }
 
+func TestStatusListsAMissingNodeOnce(t *testing.T) {
+	s := meshStatus{Status: api.Status{
+		Nodes:      []api.NodeStatus{{ID: "a", State: "alive"}, {ID: "b", State: "dead"}},
+		Redundancy: &api.Redundancy{Missing: []api.NodeDuties{{Node: "b"}, {Node: "c"}, {Node: "d"}}},
+	}}
+	s.addOthers(&api.Mesh{Missing: []api.MissingNode{{NodeDuties: api.NodeDuties{Node: "c"}, Region: "eu-west"}}})
+	var out strings.Builder
+	require.NoError(t, printStatus(&out, &s))
+	require.Regexp(t, `\nb +dead .*\nc +eu-west +missing( +-){5}\nd +- +missing( +-){5}\n`, out.String())
+}
+
 func TestStatusOfTheWholeMesh(t *testing.T) {
 	now := time.Now()
 	s := meshStatus{Status: api.Status{Node: "a", Time: now, Ownership: api.OwnershipStatus{Leader: "a"}, Redundancy: &api.Redundancy{

@@ -58,13 +58,14 @@ func (sr *Reporter) MeshView(ctx context.Context, room mesh.RoomName) (api.Mesh,
 		}
 		m.Views = append(m.Views, out)
 	}
-	m.Drift, m.Missing = findDrift(shared), sr.missingNodes()
+	r := sr.redundancy()
+	m.Drift, m.Missing, m.FailureTolerance = findDrift(shared), sr.missingNodes(r), r.FailureTolerance
 	return m, nil
 }
 
 // missingNodes returns the nodes that 'meridian status' calls missing, with their places.
-func (sr *Reporter) missingNodes() (all []api.MissingNode) {
-	for _, d := range sr.redundancy().Missing {
+func (sr *Reporter) missingNodes(r *api.Redundancy) (all []api.MissingNode) {
+	for _, d := range r.Missing {
 		p, _ := sr.deps.Gossip.Remembered(d.Node)
 		all = append(all, api.MissingNode{NodeDuties: d, Region: p.Region, Latitude: p.Latitude, Longitude: p.Longitude})
 	}

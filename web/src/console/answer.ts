@@ -117,6 +117,8 @@ export interface Answer {
   views: { node: string; problem?: string; view?: NodeView }[]
   /** The nodes that have left the mesh, and are expected back. They are not among nodes. */
   missing?: MissingNode[]
+  /** How many more voters can fail without the loss of the quorum. Release 0.4 does not say. */
+  failure_tolerance?: number
 }
 
 export interface MissingNode {

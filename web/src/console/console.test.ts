@@ -152,3 +152,13 @@ describe('names chosen by users', () => {
     ['a\nb', '"a\\nb"'], ['x  y', '"x  y"'], ['', '""'], ['\u202egnp', '"\\u202egnp"'], ['a\u009bb', '"a\\u009bb"'], ['Bob: camera · Eve', '"Bob: camera · Eve"'],
   ])('puts %j in quotes', (name, shown) => expect(asText(name)).toBe(shown))
 })
+
+it('says the failure tolerance while there is a leader', () => {
+  const of = (leader: string, failure_tolerance?: number) => meshOf({
+    node: 'a', time: '', nodes: [], views: [], ownership: { leader, term: 1, voters: [] }, failure_tolerance,
+  }).tolerance
+  expect([of('a', 0), of('a', 1), of('', 0), of('a')]).toEqual([
+    'none, the quorum needs every live voter', 'the quorum survives the loss of 1 of the live voters',
+    undefined, undefined,
+  ])
+})

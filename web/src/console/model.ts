@@ -56,6 +56,8 @@ export interface Mesh {
   asked: string
   leader: string
   voters: string[]
+  /** In the words of `meridian status`; undefined without a leader. */
+  tolerance?: string
   nodes: MeshNode[]
   links: MeshLink[]
   rooms: MeshRoom[]
@@ -80,11 +82,18 @@ export function meshOf(answer: Answer, before?: Mesh): Mesh {
     asked: answer.node,
     leader: answer.ownership.leader,
     voters: answer.ownership.voters,
+    tolerance: toleranceOf(answer),
     nodes,
     links: linksOf(nodes),
     rooms: roomsOf(nodes),
     roomsLeftOut: Math.max(0, ...nodes.map((n) => n.view?.rooms_left_out ?? 0)),
   }
+}
+
+function toleranceOf({ ownership, failure_tolerance: voters }: Answer): string | undefined {
+  if (!ownership.leader || voters === undefined) return undefined
+  return voters ? `the quorum survives the loss of ${voters} of the live voters`
+    : 'none, the quorum needs every live voter'
 }
 
 function meshNode(n: NodeStatus, answer?: { problem?: string; view?: NodeView }): MeshNode {
