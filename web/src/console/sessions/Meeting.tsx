@@ -68,7 +68,14 @@ const nearMs = 5 * minute
 
 function Verdicts({ report: { verdicts, sessions, live }, whole, route }: { report: Loaded; whole: Stretch; route: Route }) {
   const [all, setAll] = useState(false)
+  const undiagnosed = sessions.some((s) => s.bad_share > 0 && !verdicts.some((v) => concerns(v, s.session))) && (
+    <p className="console-hint">
+      Some bad time has no diagnosis here. Moments that are too short get none, nor do the first 15 s of a connection or
+      a camera, or a steady long RTT.
+    </p>
+  )
   if (verdicts.length === 0) {
+    if (undiagnosed) return undiagnosed
     if (sessions.every((s) => s.mos === 0)) return <p className="verdicts-none">Nothing was measured{live && ' so far'}.</p>
     return <p className="verdicts-none"><CheckIcon />No bad stretch was found{live && ' so far'}.</p>
   }
@@ -97,6 +104,7 @@ function Verdicts({ report: { verdicts, sessions, live }, whole, route }: { repo
           )
         })}
       </ul>
+      {undiagnosed}
       {verdicts.length > firstVerdicts && (
         <button type="button" className="button small console-more" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show fewer' : `Show all ${verdicts.length} diagnoses`}</button>
       )}
