@@ -4,7 +4,7 @@ import { Avatar } from '../ui/Avatar'
 import { useBack } from '../ui/back'
 import { CameraIcon, InviteIcon, PhoneIcon } from '../ui/icons'
 import { presenceText } from './describe'
-import type { Person } from './members'
+import { distinctNames, type Person } from './members'
 import type { Phone, PhoneState } from './phone'
 import { useSearch } from './search'
 import { SearchField } from './SearchField'
@@ -38,12 +38,18 @@ export function People({ phone, state: s }: { phone: Phone; state: PhoneState })
     const added = await phone.editLists({ contacts: { add: [user] }, blocked: { remove: [user] } })
     if (added) setTyped((now) => (now === typed ? '' : now)) // The user may be searching for the next one.
   }
-  const row = ({ user, name }: Person) => {
+  const distinct = distinctNames(people)
+  const row = (person: Person) => {
+    const { user } = person
+    const name = distinct(person)
     const contact = contacts.includes(user)
     return (
       <li key={user} className="row">
-        <Avatar id={user} name={name} status={s.presence[user]?.status} />
-        <span className="row-text"><strong><bdi>{name}</bdi></strong><small>{contact ? presenceText(s.presence[user]) : <bdi>{user}</bdi>}</small></span>
+        <Avatar id={user} name={person.name} status={s.presence[user]?.status} />
+        <span className="row-text">
+          <strong><bdi>{contact ? name : person.name}</bdi></strong>
+          <small>{contact ? presenceText(s.presence[user]) : <bdi>{user}</bdi>}</small>
+        </span>
         {!contact && <button type="button" className="call-button" aria-label={t('Add {name} to your people', { name })} disabled={!s.me} onClick={() => void add(user)}><InviteIcon size={21} /></button>}
         {editing && contact ? (
           <>

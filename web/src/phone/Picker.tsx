@@ -2,7 +2,7 @@ import { type FormEvent, type ReactNode, useState } from 'react'
 import { t } from '../i18n'
 import { Avatar } from '../ui/Avatar'
 import { presenceText } from './describe'
-import type { Person } from './members'
+import { distinctNames, type Person } from './members'
 import type { Phone, PhoneState } from './phone'
 import { useSearch } from './search'
 import { SearchField } from './SearchField'
@@ -32,6 +32,7 @@ export function Picker({ phone, state: s, except = [], onlyTicked, children, onP
   const users = ticked.length > 0 || onlyTicked ? ticked.map((p) => p.user) : ids
   const offered = people.filter((p, n) => n < maxRows || s.me?.contacts?.includes(p.user))
   const rows = [...offered, ...ticked.filter((p) => !has(offered, p.user))].filter((p) => !except.includes(p.user))
+  const distinct = distinctNames(rows)
   const unlisted = ids.filter((id) => !has(rows, id))
   const submit = (e: FormEvent) => {
     e.preventDefault()
@@ -49,7 +50,10 @@ export function Picker({ phone, state: s, except = [], onlyTicked, children, onP
           <li key={user}>
             <label className="row">
               <Avatar id={user} name={name} status={s.presence[user]?.status} />
-              <span className="row-text"><strong><bdi>{name}</bdi></strong><small>{s.presence[user] ? presenceText(s.presence[user]) : <bdi>{user}</bdi>}</small></span>
+              <span className="row-text">
+                <strong><bdi>{s.presence[user] ? distinct({ user, name }) : name}</bdi></strong>
+                <small>{s.presence[user] ? presenceText(s.presence[user]) : <bdi>{user}</bdi>}</small>
+              </span>
               <input type="checkbox" checked={has(ticked, user)} onChange={(e) => setTicked(e.target.checked ? [...ticked, { user, name }] : ticked.filter((p) => p.user !== user))} />
             </label>
           </li>

@@ -1,7 +1,7 @@
 import type { Call, Member, Presence, User } from '@meridian/client'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { deviceName } from '../devicename'
-import { keyChanges, knownPeople, profileOf, whoIs } from './members'
+import { distinctNames, keyChanges, knownPeople, profileOf, whoIs } from './members'
 import { pageForPasskeys } from './passkeys'
 import { Photos } from './photos'
 
@@ -78,4 +78,10 @@ it.each([
   ['', 0, 'curl/8.0'],
 ])('names a device "%s"', (name, maxTouchPoints, userAgent) => {
   expect(deviceName({ userAgent, maxTouchPoints })).toBe(name)
+})
+
+it('shows the name of a contact whose presence is unknown, and tells namesakes apart', () => {
+  const sam = profileOf({ presence: { sam1: { user: 'sam1', name: 'Sam Lee', status: 'unknown' } } }, 'sam1')
+  const people = [sam, { user: 'sam2', name: 'Sam Lee' }, { user: 'bob', name: 'Bob' }]
+  expect(people.map(distinctNames(people))).toEqual(['Sam Lee (sam1)', 'Sam Lee (sam2)', 'Bob'])
 })

@@ -35,6 +35,13 @@ export function whoIs(text: string, people: Person[]): Person[] {
   return meant.filter((p, n) => meant.findIndex((other) => other.user === p.user) === n)
 }
 
+/** Returns a function that gives the name of one of some people, with the ID if another of them has that name. */
+export function distinctNames(people: Person[]): (p: Person) => string {
+  const counts = new Map<string, number>()
+  for (const name of people.map((p) => plain(p.name))) counts.set(name, (counts.get(name) ?? 0) + 1)
+  return ({ user, name }) => ((counts.get(plain(name)) ?? 0) > 1 ? `${name} (${user})` : name)
+}
+
 /** Returns the contacts, and the people of recent calls, whose keys a new invitation has replaced. */
 export function keyChanges(user: string, s: Known): { user: string; name: string; at: string }[] {
   const known = new Set([...(s.me?.contacts ?? []), ...(s.history ?? []).flatMap((call) => call.invitations.map((i) => i.user))])
