@@ -46,10 +46,11 @@ describe('a meeting', () => {
     await gil.connected()
     await alice.seesAndHears(gil, { video: false })
 
+    await alice.tile(gil).getByText('Guest: Gil').waitFor()
     await press(gil.page, 'hand')
     await alice.tile(gil).getByRole('img', { name: 'Raised hand, number 1' }).waitFor()
     await openMore(gil.page)
-    await shows(alice, 'reactions', '🎉 Gil', () => gil.press('🎉'))
+    await shows(alice, 'reactions', '🎉 Guest: Gil', () => gil.press('🎉'))
 
     await openMore(alice.page)
     assert.equal(await alice.control('show-captions').count(), 0)
@@ -61,7 +62,8 @@ describe('a meeting', () => {
       return microphones.length === 1 && !microphones[0].isEncrypted
     }))
     await alice.seesAndHears(gil, { video: false })
-    await shows(alice, 'captions', 'GilGood morning, all.', () => transcribe('one', ['Good morning', ', all.'], true))
+    await shows(alice, 'captions', 'Guest: GilGood morning, all.',
+      () => transcribe('one', ['Good morning', ', all.'], true))
 
     await press(alice.page, 'participants')
     const row = alice.control('people-panel').getByRole('listitem').filter({ hasText: 'Gil' })

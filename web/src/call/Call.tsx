@@ -10,7 +10,7 @@ import { LeavePanel } from '../meeting/LeavePanel'
 import { LinkPanel } from '../meeting/LinkPanel'
 import { inviteLink } from '../params'
 import type { Problem } from '../problems'
-import { broadcastText, Question, Sign } from '../recording/Question'
+import { Question, Sign, statusText } from '../recording/Question'
 import { RecordingPanel } from '../recording/RecordingPanel'
 import { useStay } from '../ui/back'
 import {
@@ -210,8 +210,7 @@ export default function Call({ session, onEnded, phone, meeting: given }: Props)
       <Controls snapshot={s} panel={panel} phone={Boolean(phone) && !meeting?.isMeeting} unread={unread} waiting={meeting?.isHost ? meeting.waiting.length : 0} keptMuted={keptMuted}
         onMic={toggleMic} onCamera={() => void session.toggleCamera()} onPanel={toggle} onLeave={asksFirst ? () => show('leave') : leave} />
       <div className="visually-hidden" role="status" data-testid="recording-status">
-        {s.recording && (s.recording.included ? t('This call is being recorded.') : t('This call is being recorded, without you.'))}
-        {broadcast && ` ${broadcastText}`}
+        {s.recording && statusText(s.recording)}
       </div>
       <div className="toast" role="status" data-on={toast !== ''} data-testid="toast">{toast}</div>
     </main>

@@ -44,7 +44,9 @@ export function PeoplePanel({ people, meeting, invites, onEnd, onClose }: Props)
       <Group title={t('In this call')} action={host && present.some((i) => !i.host) && <Quiet label={t('Mute all')} run={() => host.act((c) => c.mute())} />}>
         {meeting && present.map((i) => <Member key={i.user} invitation={i} tile={people.find((p) => shows(p, i, meeting))} meeting={meeting} />)}
         {uninvited.map((p) => (
-          <Row key={p.key} id={p.person} name={p.name} notes={[p.local && t('You'), p.agent && t('Agent'), p.region && regionLabel(p.region)]}><Microphone on={p.micOn} /></Row>
+          <Row key={p.key} id={p.person} name={p.name} notes={[
+            p.local && t('You'), p.agent && t('Agent'), p.guest && t('Guest'), p.region && regionLabel(p.region),
+          ]}><Microphone on={p.micOn} /></Row>
         ))}
       </Group>
       {ringing.length > 0 && <Group title={t('Ringing')}>{ringing.map((i) => <Row key={i.user} id={i.user} name={nameIn(i)} notes={[]} />)}</Group>}

@@ -4,6 +4,7 @@ import { hue, initials } from '../names'
 import { HandIcon, MicOffIcon } from '../ui/icons'
 import { useFit } from './fit'
 import type { Inspector } from './inspect'
+import { marked } from './speaker'
 import type { Quality, Tile } from './view'
 
 const bars: Record<Quality, number> = { excellent: 3, good: 2, poor: 1, lost: 0, unknown: -1 }
@@ -14,9 +15,13 @@ export const TileView = memo(
   function TileView({ tile, hand, inspect }: { tile: Tile; hand: number; inspect: Inspector }) {
     const { name } = tile
     const label = tile.screen ? (tile.local ? t('Your screen') : t('{name}’s screen', { name })) : tile.local ? t('{name} (you)', { name }) : name
+    const shown = marked({ name: label, guest: tile.guest })
     const { ref, whole, toggle } = useFit(!tile.local && !tile.screen && Boolean(tile.track ?? tile.direct))
     return (
-      <article ref={ref} className="tile" data-whole={whole} data-identity={tile.identity} data-local={tile.local} data-screen={tile.screen} data-speaking={tile.speaking} data-muted={!tile.micOn} data-video={Boolean(tile.track ?? tile.direct)} aria-label={label}>
+      <article ref={ref} className="tile" data-whole={whole} data-identity={tile.identity} data-local={tile.local}
+        data-screen={tile.screen} data-speaking={tile.speaking} data-muted={!tile.micOn}
+        data-video={Boolean(tile.track ?? tile.direct)}
+        aria-label={label} aria-description={tile.guest ? t('Guest') : undefined}>
         {tile.track ? (
           <Video tile={tile} inspect={inspect} />
         ) : !tile.direct && (
@@ -32,7 +37,7 @@ export const TileView = memo(
         <footer className="tile-foot">
           <span className="tile-name">
             {!tile.micOn && !tile.screen && <span className="tile-muted" role="img" aria-label={t('Muted')}><MicOffIcon size={15} /></span>}
-            <span dir={label === name ? 'auto' : undefined}>{label}</span>
+            <span dir={shown === name ? 'auto' : undefined}>{shown}</span>
           </span>
           {bars[tile.quality] >= 0 && !tile.screen && (
             <span className="bars" data-level={bars[tile.quality]} role="img" aria-label={spoken[tile.quality]} title={spoken[tile.quality]}><i /><i /><i /></span>

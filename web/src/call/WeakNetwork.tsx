@@ -1,4 +1,5 @@
 import { t } from '../i18n'
+import { marked } from './speaker'
 import type { Tile } from './view'
 
 /** In a larger call, the tiles' bars are enough for the others. */
@@ -9,5 +10,6 @@ export function WeakNetwork({ people, stalled }: { people: Tile[]; stalled?: boo
   const weak = people.filter((p) => p.quality === 'poor' || p.quality === 'lost')
   const other = !stalled && people.length <= mostNamed && weak.find((p) => !p.local)
   if (!other && !stalled && !weak.some((p) => p.local)) return null
-  return <div className="banner weak" aria-live="polite">{other ? t('{name} has a weak network', { name: other.name }) : t('Your network is weak')}</div>
+  const text = other ? t('{name} has a weak network', { name: marked(other) }) : t('Your network is weak')
+  return <div className="banner weak" aria-live="polite">{text}</div>
 }

@@ -2,6 +2,7 @@
 import { type Participant, type Room, RoomEvent, type RoomEventCallbacks, type TextStreamReader } from 'livekit-client'
 import { useEffect, useState } from 'react'
 import { isTrusted } from './data'
+import { speakerName } from './speaker'
 
 export interface Caption {
   /** Of the segment. */
@@ -27,7 +28,7 @@ export function withCaption(shown: Caption[], next: Caption): Caption[] {
 
 /** Calls show with every version of every segment, until the returned function is called. */
 export function watchCaptions(room: Room, show: (caption: Caption) => void): () => void {
-  const nameOf = (p: Participant | undefined) => p?.name || p?.identity || ''
+  const nameOf = (p: Participant | undefined) => (p ? speakerName(p, room) : '')
 
   const read = async (reader: TextStreamReader, sender: Participant | undefined) => {
     // Nodes name the true sender of a stream. Anybody else could put words into another's mouth.

@@ -4,8 +4,10 @@ import { endWorker, FrameEncryption } from '@meridian/client/frames'
 import { ExternalE2EEKeyProvider, isE2EESupported, type Participant, type Room, RoomEvent, type RoomOptions } from 'livekit-client'
 import EncryptionWorker from 'livekit-client/e2ee-worker?worker'
 import { keyProblem, type Problem } from '../problems'
+import { purposeOf } from '../recording/consent'
 import { trustBy } from './data'
 import { type LockView, lockNotice } from './lockwords'
+import { speakerName } from './speaker'
 
 /** This many failures to decrypt a participant's media, with at most this time in milliseconds between two, mean a wrong key. */
 const failureWindowMs = 10_000
@@ -33,7 +35,6 @@ export interface Cipher {
 }
 
 const canEncrypt = () => isE2EESupported() && Boolean(globalThis.crypto?.subtle)
-const nameOf = (p: Participant) => p.name || p.identity
 
 export function cipherFor({ key, encryption }: { key?: string; encryption?: Encryption }, changed: () => void): Cipher {
   return key ? new Passphrase(key) : encryption ? new CallKeys(encryption, changed) : unencrypted
@@ -60,7 +61,8 @@ class Passphrase implements Cipher {
   }
 
   get lock(): LockView {
-    const names = [...(this.room?.remoteParticipants.values() ?? [])].filter((p) => p.trackPublications.size > 0 && !p.isEncrypted).map(nameOf)
+    const names = [...(this.room?.remoteParticipants.values() ?? [])]
+      .filter((p) => p.trackPublications.size > 0 && !p.isEncrypted).map((p) => speakerName(p, this.room))
     return { status: names.length > 0 ? 'partial' : this.room?.isE2EEEnabled ? 'on' : 'pending', passphrase: true, names, newDevices: [] }
   }
 
@@ -73,7 +75,7 @@ class Passphrase implements Cipher {
       const last = failed.get(who.identity)
       const count = last && Date.now() - last.at < failureWindowMs ? last.count + 1 : 1
       failed.set(who.identity, { count, at: Date.now() })
-      if (count === maxFailures) notify(keyProblem(nameOf(who)))
+      if (count === maxFailures) notify(keyProblem(speakerName(who, room)))
     })
   }
 
@@ -128,6 +130,10 @@ class CallKeys implements Cipher {
   get lock(): LockView {
     const { state: { status, reason, users, code, newDevices }, frames } = this
     const view = { status, reason, code, passphrase: false, names: users.map((user) => this.nameOfUser(user)), newDevices: newDevices.map((user) => this.nameOfUser(user)) }
+    const nameOf = (p: Participant) => speakerName(p, this.room)
+    if (status === 'off' && reason === 'recording') {
+      return { ...view, purpose: purposeOf(this.room?.localParticipant.attributes ?? {}) }
+    }
     if (status !== 'on' || frames?.locked) return view
     if (frames?.unreadable[0] && !frames.unencrypted[0]) return { ...view, status: 'broken', reason: 'unreadable', names: frames.unreadable.map(nameOf) }
     return frames?.unencrypted[0] ? { ...view, status: 'partial', names: frames.unencrypted.map(nameOf) } : { ...view, status: 'pending' }
@@ -150,7 +156,7 @@ class CallKeys implements Cipher {
   /** Tells the user when encryption turns off, breaks or returns. */
   review(): void {
     const { lock } = this
-    const now = [lock.status, lock.reason].join(' ').trim()
+    const now = [lock.status, lock.reason, lock.purpose].join(' ').trim()
     if (now === this.told || lock.status === 'pending' || lock.status === 'partial') return
     this.told = now
     clearTimeout(this.timer)
@@ -164,6 +170,7 @@ class CallKeys implements Cipher {
   }
 
   private nameOfUser(user: string): string {
-    return [...(this.room?.remoteParticipants.values() ?? [])].find((p) => p.attributes['meridian.user'] === user)?.name || user
+    const p = [...(this.room?.remoteParticipants.values() ?? [])].find((p) => p.attributes['meridian.user'] === user)
+    return p?.name ? speakerName(p, this.room) : user
   }
 }

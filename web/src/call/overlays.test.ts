@@ -35,14 +35,14 @@ describe('captions', () => {
   })
 
   it.each([
-    { sender: 'agent', key: false, wanted: ['Ada: Good', 'Ada: Good day', 'Ada: older'] },
-    { sender: 'ada', key: false, wanted: ['Ada: older'] },
+    { sender: 'agent', key: false, wanted: ['Guest: Ada: Good', 'Guest: Ada: Good day', 'Guest: Ada: older'] },
+    { sender: 'ada', key: false, wanted: ['Guest: Ada: older'] },
     { sender: 'agent', key: true, wanted: [] },
   ])('from $sender, unencrypted in a call with key $key', async ({ sender, key, wanted }) => {
-    const ada = { name: 'Ada', trackPublications: new Map([['TR_1', {}]]) }
+    const ada = { name: 'Ada', identity: `guest_${'0'.repeat(32)}`, trackPublications: new Map([['TR_1', {}]]) }
     let handler: (reader: unknown, from: { identity: string }) => void
     const room = Object.assign(new EventEmitter(), {
-      hasE2EESetup: key, isE2EEEnabled: key, localParticipant: { trackPublications: new Map() },
+      hasE2EESetup: key, isE2EEEnabled: key, localParticipant: { attributes: {}, trackPublications: new Map() },
       remoteParticipants: new Map<string, object>([['ada', ada], ['agent', { isAgent: true, trackPublications: new Map() }]]),
       registerTextStreamHandler: (_: string, h: typeof handler) => (handler = h),
     })

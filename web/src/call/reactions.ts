@@ -3,6 +3,7 @@ import { type Room, RoomEvent, type RoomEventCallbacks } from 'livekit-client'
 import { useCallback, useEffect, useState } from 'react'
 import { t } from '../i18n'
 import { isTrusted } from './data'
+import { speakerName } from './speaker'
 
 export const emojis = ['👍', '❤️', '😂', '😮', '👏', '🎉']
 
@@ -50,7 +51,7 @@ export function useReactions(room: Room): [Reaction[], (emoji: string) => Promis
   useEffect(() => {
     const receive: RoomEventCallbacks['dataReceived'] = (payload, from, _kind, about, encryption) => {
       const emoji = about === topic && isTrusted(room, encryption) && readReaction(payload)
-      if (emoji && from) show(emoji, from.identity, from.name || from.identity)
+      if (emoji && from) show(emoji, from.identity, speakerName(from, room))
     }
     room.on(RoomEvent.DataReceived, receive)
     return () => void room.off(RoomEvent.DataReceived, receive)

@@ -20,6 +20,7 @@ import type { LockView } from './lockwords'
 import { type Permissions, permissionsOf } from './permissions'
 import { QualityMeter, type Stat } from './quality'
 import { RoomRecording } from './recording'
+import { isCall, speakerName } from './speaker'
 import { StandIns } from './standins'
 import { type ChatEntry, type Tile, tilesOf } from './view'
 
@@ -525,7 +526,10 @@ export class Session {
     if (topic !== chatTopic) return
     try {
       const { text } = JSON.parse(new TextDecoder().decode(payload)) as { text?: unknown }
-      if (typeof text === 'string' && text) this.addChat({ from: from?.name || from?.identity || t('Somebody'), local: false, text: text.slice(0, maxChatLength) })
+      const name = from ? speakerName(from, this.room) : t('Somebody')
+      if (typeof text === 'string' && text) {
+        this.addChat({ from: name, local: false, text: text.slice(0, maxChatLength) })
+      }
     } catch {
       // a message of another application
     }
@@ -580,7 +584,10 @@ export class Session {
     const local = this.room.localParticipant
     const remotes = [...this.room.remoteParticipants.values()].sort((a, b) => (a.joinedAt?.getTime() ?? 0) - (b.joinedAt?.getTime() ?? 0) || (a.identity < b.identity ? -1 : 1))
     const people = this.room.state === ConnectionState.Disconnected ? [local] : [...remotes, local]
-    const me = { identity: this.req.identity, name: this.req.name, region: this.edge?.region, backCamera: this.devices.back, videoPaused: this.devices.videoPaused }
+    const me = {
+      identity: this.req.identity, name: this.req.name, region: this.edge?.region, inCall: isCall(this.room),
+      backCamera: this.devices.back, videoPaused: this.devices.videoPaused,
+    }
     return {
       phase: this.phase,
       problem: this.problem,

@@ -2,6 +2,7 @@
 import type { DirectVideo } from '@meridian/client'
 import { ConnectionQuality, type Participant, Track, type VideoTrack } from 'livekit-client'
 import { regionOf } from './inspect'
+import { isGuest } from './speaker'
 
 export type Quality = 'excellent' | 'good' | 'poor' | 'lost' | 'unknown'
 
@@ -11,6 +12,7 @@ export interface Tile {
   name: string
   local: boolean
   agent: boolean
+  guest: boolean
   screen: boolean
   track?: VideoTrack
   /** The same camera on a direct path. It covers track, which is needed only while that path is being left. */
@@ -39,6 +41,7 @@ export interface Self {
   identity: string
   name: string
   region?: string
+  inCall: boolean
   backCamera: boolean
   videoPaused: boolean
 }
@@ -56,6 +59,7 @@ export function tilesOf(p: Participant, me: Self, direct?: DirectVideo): Tile[] 
     person: p.attributes['meridian.user'] ?? identity,
     local: p.isLocal,
     agent: p.isAgent,
+    guest: !p.isLocal && isGuest(p, me.inCall),
     micOn: p.isMicrophoneEnabled,
     speaking: p.isSpeaking,
     quality: quality(p.connectionQuality),

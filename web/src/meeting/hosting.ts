@@ -3,6 +3,7 @@ import type { Call, CurrentCall, Phone } from '@meridian/client'
 import { EngineEvent } from 'livekit-client'
 import { useEffect, useRef } from 'react'
 import type { Session } from '../call/session'
+import { marked } from '../call/speaker'
 import { t } from '../i18n'
 import { nameIn, type Roster, rosterOf } from './roster'
 import { refusalOf } from './words'
@@ -29,7 +30,7 @@ export function useMeeting(given: { client: Phone; call: CurrentCall } | undefin
     const raised = hands.findLast((i) => i !== own && !was.hands.some((old) => old.user === i.user))
     if (isHost && !was.isHost) say(t('You are now a host'))
     else if (keptMuted !== was.keptMuted) say(keptMuted ? t('A host has muted you') : t('You can unmute again'))
-    else if (raised) say(t('{name} has raised a hand', { name: nameIn(raised) }))
+    else if (raised) say(t('{name} has raised a hand', { name: marked({ ...raised, name: nameIn(raised) }) }))
   }, [keptMuted, isHost, hands, own, say])
 
   useEffect(() => {

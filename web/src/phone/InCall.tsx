@@ -3,6 +3,7 @@ import type { Call, CurrentCall } from '@meridian/client'
 import { useEffect, useState } from 'react'
 import CallView from '../call/Call'
 import type { Session } from '../call/session'
+import { marked } from '../call/speaker'
 import { t } from '../i18n'
 import { PhoneIcon } from '../ui/icons'
 import { Sheet } from '../ui/Sheet'
@@ -27,7 +28,8 @@ export default function InCall({ phone, state, current, call, session }: Props) 
   const others = othersOf(call, user)
   const ringing = others.filter((i) => i.state === 'ringing')
   const present = others.filter(ringsOrIsIn)
-  const title = titleOf(call, present.length > 0 || call.link ? present : others)
+  const named = present.length > 0 || call.link ? present : others
+  const title = titleOf(call, named.map((i) => ({ ...i, name: i.name && marked({ ...i, name: i.name }) })))
   useTone(call.state === 'ringing' && call.from === user && ringing.length > 0 ? 'outgoing' : undefined)
   useEffect(() => {
     document.title = `${title} · Meridian`

@@ -5,8 +5,8 @@ import { LockIcon, RecordIcon, StopIcon } from '../ui/icons'
 import { Choice, Switch } from '../ui/options'
 import { Sheet } from '../ui/Sheet'
 import type { Layout } from './api'
-import type { Consent, ConsentView } from './consent'
-import { broadcastText } from './Question'
+import { type Consent, type ConsentView, onlyBroadcast } from './consent'
+import { broadcastText, viewersText } from './Question'
 import { RecordingList, RecordingProblem } from './RecordingList'
 import { isRunning, type Recordings } from './recordings'
 
@@ -24,10 +24,13 @@ interface Props {
 
 /** The user's own consent; for users who may record also start, stop and the list. */
 export function RecordingPanel({ view, consent, recordings, encrypted, onRefuse, onClose }: Props) {
+  const title = onlyBroadcast(view) && !recordings ? t('Broadcast') : t('Recording')
   return (
-    <Sheet title={t('Recording')} onClose={onClose} testid="recording-panel">
+    <Sheet title={title} onClose={onClose} testid="recording-panel">
       <div className="recording-panel">
-        {view?.broadcast && <p className="recording-note">{t('This call is being broadcast')}. {broadcastText}</p>}
+        {view?.broadcast && (
+          <p className="recording-note">{t('This call is being broadcast')}. {broadcastText(view)}</p>
+        )}
         {view?.policy && <OwnPart view={view} consent={consent} onRefuse={onRefuse} />}
         {view && !view.policy && <p className="panel-hint">{t('An application is recording this call. To stay out of it, switch off your camera and microphone, or leave.')}</p>}
         {recordings ? <Recorder recordings={recordings} recorded={Boolean(view)} encrypted={encrypted} /> : !view && <p className="panel-hint">{t('This call is not being recorded.')}</p>}
@@ -38,16 +41,20 @@ export function RecordingPanel({ view, consent, recordings, encrypted, onRefuse,
 
 function OwnPart({ view, consent, onRefuse }: { view: ConsentView; consent: Consent; onRefuse(): void }) {
   const mustLeave = view.policy === 'required' && view.included
+  const kept = view.included ? t('Your picture and sound are in the recording.')
+    : t('The recording shows only your name.')
+  const [state, label, hint] = onlyBroadcast(view)
+    ? [viewersText(view), t('Broadcast me'), viewersText(view)] : [t('You are recorded'), t('Record me'), kept]
   return (
     <>
       <div className="options">
         {mustLeave ? (
           <div className="option">
-            <span>{t('You are recorded')}<small>{t('This call requires it. To withdraw your consent, leave.')}</small></span>
+            <span>{state}<small>{t('This call requires it. To withdraw your consent, leave.')}</small></span>
             <button type="button" className="button small" onClick={onRefuse}>{t('Leave')}</button>
           </div>
         ) : (
-          <Switch label={t('Record me')} hint={view.included ? t('Your picture and sound are in the recording.') : t('The recording shows only your name.')} on={view.included} onChange={(on) => void consent.answer(on)} />
+          <Switch label={label} hint={hint} on={view.included} onChange={(on) => void consent.answer(on)} />
         )}
       </div>
       {view.problem && !view.open && <p className="recording-error" role="alert">{t('Your answer did not arrive.')} {view.problem}</p>}

@@ -19,6 +19,17 @@ export interface ConsentView {
   problem?: string
 }
 
+export type Purpose = 'recorded' | 'broadcast' | 'both'
+
+/** Reads what a node has told a participant. One of release 0.4 keeps every broadcast, and does not say so. */
+export function purposeOf(attributes: Readonly<Record<string, string>>): Purpose | undefined {
+  if (attributes['meridian.broadcast']) return attributes['meridian.recorded'] === 'false' ? 'broadcast' : 'both'
+  return attributes['meridian.recording'] ? 'recorded' : undefined
+}
+
+/** Nothing of the call is kept. */
+export const onlyBroadcast = (view?: ConsentView) => Boolean(view?.broadcast && !view.recorded)
+
 export class Consent {
   /** Undefined while the room is not recorded. */
   view?: ConsentView
@@ -48,9 +59,8 @@ export class Consent {
     if (answer) this.refused = answer === 'no'
     const broadcast = attributes['meridian.broadcast'] ? true : undefined
     if (!broadcast) this.knowsOfBroadcast = false
-    const recorded = attributes['meridian.recorded'] === 'true' ? true : undefined
-    const onlyBroadcast = attributes['meridian.recorded'] === 'false'
-    if (onlyBroadcast) this.knowsOfRecording = false
+    const recorded = purposeOf(attributes) === 'both' ? true : undefined
+    if (broadcast && !recorded) this.knowsOfRecording = false
     const news = (broadcast === true && !this.knowsOfBroadcast) || (recorded === true && !this.knowsOfRecording)
     const pending = (answer !== 'yes' && !(policy === 'told' && this.acknowledged)) || news
     this.view = {
