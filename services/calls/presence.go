@@ -31,13 +31,8 @@ func (s *Service) Presence(ctx context.Context, who Who, ids []string) (own user
 	others = make([]user.Presence, len(ids))
 	for i, id := range ids {
 		others[i] = user.Presence{User: id, Status: user.Unknown}
-		_, contact := slices.BinarySearch(self.User.Contacts, id)
-		switch st := known[id]; {
-		case st.User == nil:
-		case st.User.ShowsTo(who.User):
+		if st := known[id]; st.User != nil && st.User.ShowsTo(who.User) {
 			others[i] = st.presence()
-		case contact:
-			others[i] = st.User.Hidden(who.User)
 		}
 	}
 	return self.presence(), others, nil
@@ -65,8 +60,6 @@ func (ut *userTable) showPresenceLocked(p *person) {
 		switch {
 		case sees && (now.presence != before.presence || !saw):
 			w.tell(Message{Presence: &now.presence})
-		case saw && !sees && now.user != nil:
-			w.tell(Message{Presence: new(now.user.Hidden(w.id))})
 		case saw && !sees:
 			w.tell(Message{Presence: &user.Presence{User: p.id, Status: user.Unknown}})
 		}

@@ -43,32 +43,12 @@ func TestPresence(t *testing.T) {
 		sees(user.DoNotDisturb)
 		require.Equal(t, []user.Status{user.DoNotDisturb, user.Unknown}, []user.Status{asks(alice), asks(eve)})
 		bob.ok("PUT", "/v1/presence", `{"status":"online","visible_to":"nobody"}`)
-		require.Equal(t, "BOB", sees(user.Unknown).Name)
+		sees(user.Unknown)
 		bob.ok("PUT", "/v1/users/me", `{"visible_to":"everyone","blocked":["eve"]}`)
 		sees(user.Away)
 		m.b.kill()
 		require.False(t, sees(user.Offline).LastSeen.IsZero())
 		stranger.quiet()
-	})
-}
-
-func TestContactsHaveTheNamesThatASearchShows(t *testing.T) {
-	inBothMeshes(t, func(t *testing.T) {
-		m := newCluster(t)
-		alice, bob := m.a.as("alice"), m.b.as("bob")
-		bob.ok("PUT", "/v1/users/me", `{}`)
-		shows := func(want user.Presence) {
-			t.Helper()
-			got := decode[struct{ Users []user.Presence }](t, alice.ok("GET", "/v1/presence?of=bob", "").text)
-			require.Equal(t, []user.Presence{want}, got.Users)
-			found := decode[struct{ Users []any }](t, alice.ok("GET", "/v1/users?name=bo", "").text)
-			require.Equal(t, want.Name != "", len(found.Users) > 0)
-		}
-		shows(user.Presence{User: "bob", Status: user.Unknown})
-		alice.ok("PUT", "/v1/users/me", `{"contacts":["bob"]}`)
-		shows(user.Presence{User: "bob", Name: "BOB", Status: user.Unknown})
-		bob.ok("PUT", "/v1/users/me", `{"blocked":["alice"]}`)
-		shows(user.Presence{User: "bob", Status: user.Unknown})
 	})
 }
 

@@ -54,12 +54,3 @@ func (u *User) Presence(a Activity) Presence {
 	}
 	return p
 }
-
-// Hidden is the presence for somebody who has the user as a contact, and may not see it. It has the name if a search
-// shows that too.
-func (u *User) Hidden(from string) Presence {
-	if u.Blocks(from) {
-		return Presence{User: u.ID, Status: Unknown}
-	}
-	return Presence{User: u.ID, Name: u.Name, Status: Unknown}
-}
