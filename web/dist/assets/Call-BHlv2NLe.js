@@ -1,0 +1,1 @@
+export{t as default}from"./Call-Bc_dLZiq.js";
