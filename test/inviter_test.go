@@ -11,6 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/bench/lab/testpasskey"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/tenant/account"
+	"github.com/meridian-sfu/meridian/tenant/token"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
@@ -65,5 +66,28 @@ func TestInvitationsOfUsersEndWithTheRoleOfTheirOperator(t *testing.T) {
 			}
 		}
 		require.Empty(t, refusal(ofOlga))
+	})
+}
+
+func TestInvitationsEndWithTheirAPIKey(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startProjectMesh(t, withPasskeys, "us-east", "eu-west")
+		us, eu := nodes[0], nodes[1]
+		old := us.newApplication(t, "shop", `"settings":{"passkeys":{"url":"`+passkeysPage+`"}}`)
+		us.asOperator(t, "POST", "/v1/projects/shop/keys", "")
+		backend := old.sign(t, token.Claims{Grant: token.Grant{RoomCreate: true}})
+		const inShop = "/v1/invitations?project=shop"
+		ofKey := succeeds[account.Link](t, us, backend, "POST", inShop, `{"user":"alice"}`)
+		ofAdmin := succeeds[account.Link](t, us, testAdminToken, "POST", inShop, `{"user":"bob"}`)
+		refusal := func(link account.Link) string {
+			return eu.refusalCode(t, "", "POST", "/v1/sign-in/invitation?project=shop", invitationCode(link))
+		}
+		require.Empty(t, refusal(ofKey))
+
+		us.asOperator(t, "DELETE", "/v1/projects/shop/keys/"+old.key, "")
+		require.Equal(t, "no_invitation", refusal(ofKey))
+		require.Empty(t, refusal(ofAdmin))
+		require.Equal(t, 1, strings.Count(eu.asOperator(t, "GET", "/v1/accounts?project=shop", ""), "invited_until"))
 	})
 }

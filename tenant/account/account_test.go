@@ -356,3 +356,31 @@ func FuzzStrangers(f *testing.F) {
 		})
 	})
 }
+
+func TestInvitationEndsWithItsKey(t *testing.T) {
+	for name, after := range map[string]token.Keys{
+		"removed": {"app": "secret"}, "with another secret": {"app": "secret", "old": "changed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w world) {
+				ctx := t.Context()
+				w.Keys["old"] = "leaked"
+				ended := w.invite(Invitee{Name: "Alice", Key: "old"})
+				kept := []string{w.invite(Invitee{Name: "Bob", Key: "app"}), w.invite(Invitee{Name: "Carol"})}
+				_, made := w.create(ended, origin)
+				w.Keys = after
+				require.Equal(t, "no_invitation", code(w.Open(ctx, ended)))
+				require.Equal(t, "no_invitation", code(w.Register(ctx, ended, Proof{made, Device{ID: "phone"}})))
+				for _, c := range kept {
+					w.register(c, "phone")
+				}
+				alice, err := w.Get(ctx, "alice")
+				require.NoError(t, err)
+				require.Zero(t, alice.View("").InvitedUntil)
+				w.register(w.invite(Invitee{Name: "Alice", Key: "app"}), "phone")
+				_, err = w.Invite(ctx, Invitee{Name: "Dora", Key: "gone"})
+				require.Error(t, err, "no other key stands in")
+			})
+		})
+	}
+}

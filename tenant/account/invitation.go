@@ -40,6 +40,7 @@ type invitation struct {
 	Secret    string    `json:"secret"`            // its hash
 	By        string    `json:"by,omitempty"`      // the sign-in that made it
 	Inviter   string    `json:"inviter,omitempty"` // as in Invitee
+	Seal      string    `json:"seal,omitempty"`    // the MAC of Secret by Invitee.Key, if there was one
 	ExpiresAt time.Time `json:"expires_at"`
 }
 
@@ -52,6 +53,7 @@ type Invitee struct {
 
 	Attributes map[string]string `json:"-"` // of a new account; one that exists must have them
 	Inviter    string            `json:"-"` // names the sender for WithdrawInvitationsOf; may be empty
+	Key        string            `json:"-"` // the API key that asks, with which the invitation ends; may be empty
 
 	byName bool // Complete has chosen User
 }
@@ -63,9 +65,9 @@ func (i *Invitee) mayBeAnother(a *Account) bool {
 }
 
 // isInvited reports whether the invitation that the account has of an operator still works.
-func (a *Account) isInvited() bool {
+func (r *Realm) isInvited(a *Account) bool {
 	return slices.ContainsFunc(a.Invitations, func(i invitation) bool {
-		return i.By == "" && time.Now().Before(i.ExpiresAt)
+		return i.By == "" && time.Now().Before(i.ExpiresAt) && !r.lostItsKey(i)
 	})
 }
 
@@ -119,7 +121,8 @@ func (r *Realm) Invite(ctx context.Context, who Invitee) (*Link, error) {
 	if err := who.Complete(); err != nil {
 		return nil, err
 	}
-	if _, secret := r.Keys.SignerFor(r.Project, ""); secret == "" {
+	key, secret := r.Keys.SignerFor(r.Project, who.Key)
+	if secret == "" || who.Key != "" && key != who.Key {
 		return nil, errNoKey
 	}
 	var i invitation
@@ -134,7 +137,7 @@ func (r *Realm) Invite(ctx context.Context, who Invitee) (*Link, error) {
 		switch {
 		case !who.Replace && len(e.Passkeys) > 0:
 			return ErrExists
-		case !who.Replace && e.isInvited() && who.mayBeAnother(e.Account):
+		case !who.Replace && r.isInvited(e.Account) && who.mayBeAnother(e.Account):
 			return ErrInvited
 		case e.version > 0 && who.Attributes != nil && !maps.Equal(e.Attributes, who.Attributes):
 			return ErrOtherAttributes
@@ -142,6 +145,9 @@ func (r *Realm) Invite(ctx context.Context, who Invitee) (*Link, error) {
 			kind, e.Attributes = KindNew, who.Attributes
 		}
 		i, code = e.invite(invitation{Kind: kind, Inviter: who.Inviter}, invitationTTL)
+		if who.Key != "" {
+			e.Invitations[len(e.Invitations)-1].Seal = mac(secret, r.purpose(sealPurpose), i.Secret)
+		}
 		return nil
 	})
 	if err != nil {
@@ -212,7 +218,9 @@ func (r *Realm) redeem(ctx context.Context, e *edit, code string) (i invitation,
 		if n < 0 || e.Invitations[n].By != "" && r.Revocations.Revoked(r.Project, e.Invitations[n].By) {
 			return i, errNoInvitation
 		}
-		i = e.Invitations[n]
+		if i = e.Invitations[n]; r.lostItsKey(i) {
+			return i, errNoInvitation
+		}
 		e.Invitations = slices.Delete(e.Invitations, n, n+1)
 	default:
 		return i, errNoInvitation

@@ -30,3 +30,18 @@ func (r *Realm) WithdrawInvitationsOf(ctx context.Context, inviter string) error
 	}
 	return nil
 }
+
+const sealPurpose = "inviting key"
+
+// lostItsKey reports whether the API key that made an invitation is gone, or has another secret.
+func (r *Realm) lostItsKey(i invitation) bool {
+	return i.Seal != "" && !r.signed(sealPurpose, i.Secret, i.Seal)
+}
+
+// hideKeyless takes such invitations out of an account that is about to be shown. They stay stored, because this node
+// may be the only one that lacks the key.
+func (r *Realm) hideKeyless(a *Account) {
+	if r.Keys != nil && a != nil {
+		a.Invitations = slices.DeleteFunc(a.Invitations, r.lostItsKey)
+	}
+}

@@ -145,6 +145,7 @@ func (r *Realm) Get(ctx context.Context, user string) (*Account, error) {
 	if err == nil && e.Account == nil {
 		err = ErrNoAccount
 	}
+	r.hideKeyless(e.Account)
 	return e.Account, err
 }
 
@@ -157,6 +158,7 @@ func (r *Realm) List(ctx context.Context, after string) (page []*Account, next s
 	for i := 0; err == nil && i < len(rows); i++ {
 		var a *Account
 		a, err = decode(rows[i])
+		r.hideKeyless(a)
 		page = append(page, a)
 	}
 	if len(rows) == PageRows {

@@ -12,6 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/services/calls/call"
 	"github.com/meridian-sfu/meridian/services/calls/user"
 	"github.com/meridian-sfu/meridian/tenant/account"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file has the routes by which an operator or a backend manages accounts, and a person their own.
@@ -35,17 +36,18 @@ func (a *API) accountRoutes() []route {
 }
 
 func (a *API) invite(r *request) (any, error) {
+	keys := a.Keys() // The body may take so long that the token's key gets another secret meanwhile.
 	var who account.Invitee
 	if err := r.decode(&who); err != nil {
 		return nil, err
 	}
-	who.Inviter = r.admin
-	link, err := a.inviteUser(r, &who)
+	who.Inviter, who.Key = r.admin, r.id.Key
+	link, err := a.inviteUser(r, &who, keys)
 	a.auditAccount(r, audit.AccountInvite, who.User, err)
 	return link, err
 }
 
-func (a *API) inviteUser(r *request, who *account.Invitee) (*account.Link, error) {
+func (a *API) inviteUser(r *request, who *account.Invitee, keys token.Keys) (*account.Link, error) {
 	named := who.User != ""
 	realm, err := a.realm(r)
 	if err = cmp.Or(err, who.Complete()); err != nil {
@@ -74,11 +76,19 @@ func (a *API) inviteUser(r *request, who *account.Invitee) (*account.Link, error
 			return nil, err
 		}
 	}
+	realm.Keys = keys
 	return realm.Invite(r.context(), *who)
 }
 
+// shownRealm returns the realm for reading accounts, which also works while passkeys are off.
+func (a *API) shownRealm(r *request) *account.Realm {
+	realm := r.calls.Realm()
+	realm.Keys = a.Keys()
+	return realm
+}
+
 func (a *API) listAccounts(r *request) (any, error) {
-	accounts, next, err := r.calls.Realm().List(r.Context(), r.URL.Query().Get("after"))
+	accounts, next, err := a.shownRealm(r).List(r.Context(), r.URL.Query().Get("after"))
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +121,7 @@ func (a *API) ownRealm(r *request) (*account.Realm, error) {
 }
 
 func (a *API) getAccount(r *request) (any, error) {
-	own, err := r.calls.Realm().Get(r.Context(), r.who.User)
+	own, err := a.shownRealm(r).Get(r.Context(), r.who.User)
 	if err != nil {
 		return nil, err
 	}
