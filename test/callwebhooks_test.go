@@ -99,7 +99,7 @@ func TestAnyIDWorksInPaths(t *testing.T) {
 			if strings.Trim(id, "./") == "" {
 				path, query = "/v1/users/me", "?user="+url.QueryEscape(id)
 			} else {
-				send("DELETE", "/v1/devices/"+url.PathEscape(id)+"?user=bob")
+				send("DELETE", "/v1/devices/"+url.PathEscape(id)+"?user=bob&lost=false")
 			}
 			for _, request := range [][2]string{{"PUT", path}, {"GET", path}, {"GET", path + "/export"}, {"DELETE", path}} {
 				require.Contains(t, send(request[0], request[1]+query), `:"`+id+`"`)

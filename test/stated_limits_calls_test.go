@@ -159,7 +159,9 @@ var _ = stateLimits(
 			bob, backend := m.user("bob"), m.backend()
 			time.Sleep(2 * time.Second)
 			signOut := func(device string) error {
-				return m.call(m.here, backend, "DELETE /v1/devices/"+device+"?user=bob", nil, nil)
+				err := m.call(m.here, backend, "DELETE /v1/devices/"+device+"?user=bob", nil, nil)
+				require.ErrorContains(m.t, err, "signed out all the same")
+				return nil
 			}
 			return limitTrial{
 				add: func(i int) error { return signOut(fmt.Sprint("device-", i)) },

@@ -235,7 +235,24 @@ func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, erro
 	if u != nil && (!up.Contacts.HoldsIn(u.Contacts) || !up.Blocked.HoldsIn(u.Blocked)) {
 		return nil, errOldLists
 	}
+	if up.Verify {
+		return u, verifySignOut(u, &up)
+	}
 	return u, nil
+}
+
+// verifySignOut refuses names that are not known, so that nobody takes a mistyped sign-out for a success.
+func verifySignOut(u *user.User, up *store.Update) error {
+	if u == nil {
+		return errNoUser(up.User)
+	}
+	if lost := u.LostDevice(up.Device); lost != nil && lost.Unknown {
+		return &Refusal{
+			http.StatusNotFound, "no_device", fmt.Sprintf("no device %q of user %q is known", up.Device, up.User),
+			"GET /v1/users/{id} lists the devices; this ID is signed out all the same, in case it has yet to connect",
+		}
+	}
+	return nil
 }
 
 var errOldLists = &Refusal{

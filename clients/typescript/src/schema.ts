@@ -653,7 +653,10 @@ export interface paths {
          */
         put: operations["putDevice"];
         post?: never;
-        /** Forget a device and its push address */
+        /**
+         * Forget a device and its push address
+         * @description A backend's sign-out gets 404 `no_user` or `no_device` for a name that is not known.
+         */
         delete: operations["deleteDevice"];
         options?: never;
         head?: never;
@@ -1134,7 +1137,7 @@ export interface components {
         Refusal: {
             status: number;
             /** @enum {string} */
-            code: "invalid" | "unauthorized" | "forbidden" | "blocked" | "not_caller" | "no_path" | "no_call" | "no_user" | "ended" | "answered" | "answered_elsewhere" | "not_ringing" | "not_in_call" | "in_call" | "not_host" | "no_link" | "not_started" | "locked" | "removed" | "stale_key" | "signed_out" | "key_reused" | "in_progress" | "too_many" | "unavailable" | "database_away" | "internal" | "suspended" | "no_project" | "limit" | "no_key" | "passkeys_off" | "no_account" | "no_invitation" | "no_passkey" | "no_photo" | "exists" | "expired" | "challenge" | "last_passkey";
+            code: "invalid" | "unauthorized" | "forbidden" | "blocked" | "not_caller" | "no_path" | "no_call" | "no_user" | "ended" | "answered" | "answered_elsewhere" | "not_ringing" | "not_in_call" | "in_call" | "not_host" | "no_link" | "not_started" | "locked" | "removed" | "stale_key" | "signed_out" | "key_reused" | "in_progress" | "too_many" | "unavailable" | "database_away" | "internal" | "suspended" | "no_project" | "limit" | "no_key" | "passkeys_off" | "no_account" | "no_invitation" | "no_passkey" | "no_photo" | "exists" | "expired" | "challenge" | "last_passkey" | "no_device";
             error: string;
             /** @description The way out. */
             hint: string;
@@ -1338,10 +1341,12 @@ export interface components {
             devices: components["schemas"]["Device"][];
             photo?: components["schemas"]["Photo"];
             keys_changed_at?: components["schemas"]["KeysChangedAt"];
-            /** @description The latest 20 that were signed out. */
+            /** @description The latest 100 that were signed out. */
             lost_devices?: {
                 id: string;
                 at: components["schemas"]["Time"];
+                /** @description The user had no such device. */
+                unknown?: boolean;
             }[];
         };
         /** @description Changes with the profile photo. Missing without one. */

@@ -73,7 +73,8 @@ func (a *API) auditProxy(r *request, rt route, err error) {
 	}
 	if err != nil {
 		refusal := httpError(err)
-		if e.Outcome = refusal.Code; refusal.Status == http.StatusNotFound { // The name may be an erased user's.
+		e.Outcome = refusal.Code
+		if refusal.Status == http.StatusNotFound && refusal.Code != "no_device" { // The name may be an erased user's.
 			e.Identity, e.Object = "", "users"
 		}
 	}

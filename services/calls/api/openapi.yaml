@@ -373,6 +373,7 @@ paths:
     delete:
       operationId: deleteDevice
       summary: Forget a device and its push address
+      description: A backend's sign-out gets 404 `no_user` or `no_device` for a name that is not known.
       parameters:
         - { name: where, in: query, schema: { $ref: '#/components/schemas/Where' } }
         - name: lost
@@ -809,7 +810,8 @@ components:
           type: string
           enum: [invalid, unauthorized, forbidden, blocked, not_caller, no_path, no_call, no_user, ended, answered, answered_elsewhere, not_ringing, not_in_call,
             in_call, not_host, no_link, not_started, locked, removed, stale_key, signed_out, key_reused, in_progress, too_many, unavailable, database_away, internal,
-            suspended, no_project, limit, no_key, passkeys_off, no_account, no_invitation, no_passkey, no_photo, exists, expired, challenge, last_passkey]
+            suspended, no_project, limit, no_key, passkeys_off, no_account, no_invitation, no_passkey, no_photo, exists, expired, challenge, last_passkey,
+            no_device]
         error: { type: string }
         hint: { type: string, description: The way out. }
     Call:
@@ -983,8 +985,14 @@ components:
             keys_changed_at: { $ref: '#/components/schemas/KeysChangedAt' }
             lost_devices:
               type: array
-              description: The latest 20 that were signed out.
-              items: { type: object, required: [id, at], properties: { id: { type: string }, at: { $ref: '#/components/schemas/Time' } } }
+              description: The latest 100 that were signed out.
+              items:
+                type: object
+                required: [id, at]
+                properties:
+                  id: { type: string }
+                  at: { $ref: '#/components/schemas/Time' }
+                  unknown: { type: boolean, description: The user had no such device. }
     Photo: { type: string, description: Changes with the profile photo. Missing without one. }
     KeysChangedAt: { type: string, format: date-time, description: When an invitation last replaced all passkeys and devices of the user. }
     Member:

@@ -152,7 +152,8 @@ func (a *API) deleteDevice(r *request) (any, error) {
 		signedOut, err = a.signOut(r, id)
 	}
 	if err == nil && !signedOut {
-		_, err = a.update(r, store.Update{Device: id, Remove: true, Lost: lost}, r.URL.Query().Get("where"))
+		up := store.Update{Device: id, Remove: true, Lost: lost, Verify: lost && r.who.Backend}
+		_, err = a.update(r, up, r.URL.Query().Get("where"))
 	}
 	return nil, err
 }

@@ -35,6 +35,9 @@ type Update struct {
 	Lost   bool      `json:"lost,omitempty"`  // with Remove: the device stays out
 	Issued time.Time `json:"issued,omitzero"` // of the token of the user who asks. A device that stays out is neither created nor changed
 
+	// Verify, with Lost, marks the sign-out as Unknown if nothing is stored of the device.
+	Verify bool `json:"verify,omitempty"`
+
 	Token user.TokenID `json:"token,omitempty"` // of the user who asks; it ends when the device is signed out
 }
 
@@ -53,6 +56,10 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 				}
 				return nil
 			})
+	}
+	var past Response // A device that has turned push off has no row, but a consent.
+	if up.Verify {
+		s.consents(up.User, &past)
 	}
 	if up.Push != nil {
 		same, args := s.sameInstallation(up.Push)
@@ -97,7 +104,9 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 			consents = append(consents, user.Consent{Purpose: "push", Device: up.Device})
 		}
 		if up.Lost {
+			unknown := up.Verify && !hasHad(u, past.Consents, up.Device)
 			u.Lose(up.Device, now)
+			u.LostDevice(up.Device).Unknown = unknown
 			u.EndTokens(tokens, now)
 		}
 		s.Exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, s.Stored(u.ID), up.Device)
@@ -121,6 +130,13 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	s.record(u.ID, consents, up.Where, now)
 	s.users(append(others, u.ID), out)
 	return nil
+}
+
+// hasHad reports whether a user is known to have had a device.
+func hasHad(u *user.User, consents []user.Consent, device string) bool {
+	lost := u.LostDevice(device)
+	return u.Device(device) != nil || lost != nil && !lost.Unknown ||
+		slices.ContainsFunc(consents, func(c user.Consent) bool { return c.Device == device })
 }
 
 // saveUser gives a user whose row is locked the next version, and writes the name and the settings. With the time, a

@@ -169,7 +169,7 @@ func TestRestrictionsHoldWithoutDatabaseAndCaches(t *testing.T) {
 			m.c.as("carol").block("bob")
 			m.c.as("dora").ok("PUT", "/v1/presence", `{"status":"dnd"}`)
 			stolen := m.c.as("carol")
-			m.c.as("").ok("DELETE", "/v1/devices/stolen?user=carol", "")
+			m.c.as("").refused(404, "no_device", "DELETE", "/v1/devices/stolen?user=carol", "")
 			if crash(m.all()...); rebuilt {
 				m.raft.lose()
 			}

@@ -40,7 +40,7 @@ func TestTokenOfALostDeviceEndsWithIt(t *testing.T) {
 		ownInbox.quiet()
 
 		time.Sleep(2 * time.Hour) // The tokens have expired.
-		m.a.as("").ok("DELETE", "/v1/devices/tablet?user=bob", "")
+		m.a.as("").refused(404, "no_device", "DELETE", "/v1/devices/tablet?user=bob", "")
 		require.NotContains(t, m.b.as("bob").ok("GET", "/v1/users/me/export", "").text, "ended_tokens")
 	})
 }
@@ -69,7 +69,7 @@ func TestEarlierTokensOfALostDeviceEndWithIt(t *testing.T) {
 			}
 			later := m.b.as("bob")
 			time.Sleep(2 * time.Second)
-			m.a.as("").ok("DELETE", "/v1/devices/tablet?user=bob", "")
+			m.a.as("").refused(404, "no_device", "DELETE", "/v1/devices/tablet?user=bob", "")
 			later.ok("GET", "/v1/calls", "")
 		}
 	})

@@ -15,18 +15,28 @@ const AnyDevice = ""
 type LostDevice struct {
 	ID string    `json:"id"`
 	At time.Time `json:"at"`
+	// Unknown says that the user had no such device: the ID may be mistyped.
+	Unknown bool `json:"unknown,omitempty"`
+}
+
+// LostDevice returns the sign-out of a device, or nil.
+func (u *User) LostDevice(id string) *LostDevice {
+	if i := slices.IndexFunc(u.Lost, func(d LostDevice) bool { return d.ID == id }); i >= 0 {
+		return &u.Lost[i]
+	}
+	return nil
 }
 
 // Lose signs a device out. In a full list, the oldest sign-out becomes one of all devices, so that it still holds.
 func (u *User) Lose(device string, now time.Time) {
 	lost := slices.DeleteFunc(slices.Clone(u.Lost), func(d LostDevice) bool { return d.ID == device })
-	lost = append(lost, LostDevice{device, now})
+	lost = append(lost, LostDevice{ID: device, At: now})
 	for len(lost) > maxLost {
 		if lost[0].At.After(lost[1].At) { // The clocks of nodes differ.
 			lost[1].At = lost[0].At
 		}
 		lost = lost[1:]
-		lost[0].ID = AnyDevice
+		lost[0].ID, lost[0].Unknown = AnyDevice, false
 	}
 	u.Lost = lost
 }
