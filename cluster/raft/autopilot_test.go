@@ -319,7 +319,15 @@ func TestLostLogHasNoVote(t *testing.T) {
 				f.revoked.Store(mesh.NodeID("b"), true)
 				f.acked = f.acked[:1]
 				f.requireAll()
-				require.Contains(t, f.up["c"].Warning(), "may lack the latest changes")
+				warning := f.up["c"].Warning()
+				require.Contains(t, warning, "may lack the latest changes")
+				f.kill("c")
+				f.start("c")
+				require.Equal(t, warning, f.up["c"].Warning(), "after a restart")
+				f.kill("ac")
+				time.Sleep(lossReportedFor)
+				f.start("c")
+				require.Empty(t, f.up["c"].Warning())
 				return
 			}
 			f.start("b")

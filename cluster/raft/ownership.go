@@ -106,6 +106,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*O
 		return nil, err
 	}
 	o.recall()
+	o.recallLoss()
 	if o.member.cluster != "" { // announced through gossip before another node founds a group
 		deps.AnnounceCluster(o.member.cluster)
 	}

@@ -1,13 +1,17 @@
 package raft
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -25,26 +29,42 @@ var (
 	errRefoundsFromView = errors.New("ownership: the group is replaced from this node's view")
 )
 
+// lossFile has the latest loss, so that its warning outlasts a restart.
+const lossFile = "loss.json"
+
 // loss is an event that may have undone committed entries.
 type loss struct {
-	what string
-	at   time.Time
+	What string    `json:"what"`
+	At   time.Time `json:"at"`
 }
 
 // Warning tells an operator that committed changes may have been lost within the last day. It is empty otherwise.
 func (o *Ownership) Warning() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if time.Since(o.loss.at) > lossReportedFor {
+	if time.Since(o.loss.At) > lossReportedFor {
 		return ""
 	}
-	return fmt.Sprintf("%s: check the keys, projects, removals and rooms that were changed shortly before %s", o.loss.what, o.loss.at.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%s: check the keys, projects, removals and rooms that were changed shortly before %s",
+		o.loss.What, o.loss.At.UTC().Format(time.RFC3339))
 }
 
 func (o *Ownership) noteLoss(what string) {
+	l := loss{what, time.Now()}
+	text, _ := json.Marshal(l) // plain data
+	if err := disk.Replace(filepath.Join(o.cfg.DataDir, lossFile), text, 0o600); err != nil {
+		o.log.Warn("the warning of lost changes is not stored, and ends with a restart", "err", err)
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.loss = loss{what, time.Now()}
+	o.loss = l
+}
+
+// recallLoss reads lossFile, before Run.
+func (o *Ownership) recallLoss() {
+	if text, err := os.ReadFile(filepath.Join(o.cfg.DataDir, lossFile)); err == nil {
+		_ = json.Unmarshal(text, &o.loss) // A damaged file gives no warning.
+	}
 }
 
 // awaitsToRefound returns what this node waits for before it may replace a lost group, or "" if it may do so now.
