@@ -96,7 +96,7 @@ func newDiagnostics(l layers, backups *backup.Scheduler) *status.Diagnostics {
 		MeshCertificates: m.certificates, Certificate: l.names.certificate, Wildcard: l.names.wildcard,
 		Geo: l.media.geo, Health: l.media.health, Ingresses: l.entry.ingresses, Backups: backups,
 		Calls: s.calls, Sessions: s.sessions, Timelines: s.timelineStorage, Recordings: s.recordings,
-		Webhooks: s.webhooks, Audit: l.audit, Proxies: l.proxies,
+		Webhooks: s.webhooks, Audit: l.audit, Proxies: l.proxies, Revoked: m.members.revoked,
 		CheckDisks: l.cfg.CheckDisks, KeysStale: l.keyReloader.stale.Load, ConfigWarning: s.reloader.warning,
 	})
 }

@@ -2,6 +2,8 @@ package test
 
 import (
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +11,8 @@ import (
 	"github.com/coder/websocket/wsjson"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/pki"
+	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
@@ -65,5 +69,35 @@ func TestDatabaseIsMissingAfterItsNodeFoundedAGroupAlone(t *testing.T) {
 		require.Contains(t, a.log.String(), "the calls database is missing")
 		require.NoError(t, configs[0].NewCallsDatabase(t.Context()))
 		nodes[1].userGets(t, 200, "carol", "PUT", "/v1/users/me", `{"blocked":["bob"]}`)
+	})
+}
+
+func TestStatusNamesTheWayOutOfARevokedDatabaseNode(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		cfg := stoppedMeshWithABlock(t)[2]
+		ca, err := meshnet.LoadCA(cfg.Mesh.CAFile, filepath.Join(filepath.Dir(cfg.Mesh.CAFile), "ca.key"))
+		require.NoError(t, err)
+		list, err := pki.Revoke(ca, "", pki.Revocation{Node: "a"}, time.Now())
+		require.NoError(t, err)
+		list, err = pki.Revoke(ca, list, pki.Revocation{Node: "b"}, time.Now())
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(cfg.PKI().RevokedFile, []byte(list), 0o600))
+		cfg.Mesh.Bootstrap, cfg.Mesh.Seeds = true, nil // as the runbook says of a node that is left alone
+		c := runReady(t, cfg)
+		warns := func(text string) func() bool {
+			return func() bool { return strings.Contains(strings.Join(c.status(t).Warnings, "\n"), text) }
+		}
+		require.Eventually(t, warns("node a, which is revoked"), patience(t), time.Second)
+		require.Eventually(t, warns("may lack the latest changes"), patience(t), time.Second)
+
+		time.Sleep(5 * time.Second)
+		kill(t, c)
+		cfg.Calls.DatabaseNode = "c"
+		c = runReady(t, cfg)
+		require.NoError(t, cfg.NewCallsDatabase(t.Context()))
+		c.userGets(t, 200, "carol", "PUT", "/v1/users/me", "")
+		require.Eventually(t, func() bool { return !warns("calls database")() }, patience(t), time.Second)
+		require.True(t, warns("may lack the latest changes")())
 	})
 }

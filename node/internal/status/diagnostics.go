@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/userinput"
 	"github.com/meridian-sfu/meridian/node/backup"
 	"github.com/meridian-sfu/meridian/node/certificate"
@@ -54,6 +55,7 @@ type DiagnosticsDeps struct {
 	Certificate      *certificate.Manager // for clients; nil without TLS
 	Wildcard         *certificate.Manager // nil unless this node keeps it for others
 
+	Revoked       func(mesh.NodeID) bool // whether an operator has revoked a node
 	CheckDisks    func() []error
 	KeysStale     func() bool              // whether the latest reload of the API keys has failed
 	ConfigWarning func() *warnings.Warning // nil if the configuration is in force as it was last read
@@ -137,7 +139,14 @@ func (d *Diagnostics) Warnings(now time.Time) (list []warnings.Warning) {
 	if text := d.deps.Proxies.Warning(now); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Proxy, Text: text})
 	}
-	if db := d.deps.Calls.Database(); db.Problem != "" {
+	if db := d.deps.Calls.Database(); d.isLostForGood(db.Node) {
+		text := fmt.Sprintf("the calls database was on node %s, which is revoked, and %d calls wait for it: "+
+			"set calls.database_node to another node on all nodes, run 'meridian restore FILE --only database' there, "+
+			"and restart them one at a time; without a backup, run 'meridian new-database' there after the restarts; "+
+			"see docs/runbook/no-leader.md first",
+			db.Node, db.Waiting)
+		list = append(list, warnings.Warning{About: warnings.CallsDatabase, Text: text, Urgent: true})
+	} else if db.Problem != "" {
 		text := fmt.Sprintf("the calls database is not available, and %d calls wait for it; "+
 			"users who are not connected do not ring, and links cannot be made: %s", db.Waiting, db.Problem)
 		list = append(list, warnings.Warning{About: warnings.CallsDatabase, Text: text, Urgent: true})
@@ -156,6 +165,12 @@ func (d *Diagnostics) Warnings(now time.Time) (list []warnings.Warning) {
 		list = append(list, warnings.Warning{About: warnings.Projects, Text: text})
 	}
 	return list
+}
+
+// isLostForGood reports whether a node is revoked, and has not joined anew. id may be empty.
+func (d *Diagnostics) isLostForGood(id mesh.NodeID) bool {
+	_, member := d.deps.Gossip.Lookup(id)
+	return !member && d.deps.Revoked(id)
 }
 
 // ProjectWarnings is api.Deps.ProjectWarnings. Such settings are not refused, because a region or a database may be
