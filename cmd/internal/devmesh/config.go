@@ -44,6 +44,8 @@ func madeUpPlace(region mesh.Region, all []*Node) node.Place {
 	return node.Place{Latitude: 40, Longitude: 360*(float64(slices.Index(regions, region))+0.5)/float64(len(regions)) - 180}
 }
 
+func (n *Node) dataDir(dir string) string { return filepath.Join(dir, string(n.ID), "data") }
+
 // WriteNode issues a certificate and writes the node's configuration, in the same format as an operator.
 func WriteNode(dir string, ca *meshnet.CA, n *Node, all []*Node, delay map[[2]mesh.Region]time.Duration, logLevel string) (string, error) {
 	home := filepath.Join(dir, string(n.ID))
@@ -60,7 +62,7 @@ func WriteNode(dir string, ca *meshnet.CA, n *Node, all []*Node, delay map[[2]me
 		place := madeUpPlace(n.Region, all)
 		f.Node.Latitude, f.Node.Longitude = &place.Latitude, &place.Longitude
 	}
-	f.DataDir = filepath.Join(home, "data")
+	f.DataDir = n.dataDir(dir)
 	f.Keys = map[string]string{Key: Secret}
 	f.Mesh.Listen = n.Mesh()
 	f.Mesh.CA, f.Mesh.Cert, f.Mesh.Key = filepath.Join(dir, "ca.crt"), filepath.Join(home, "node.crt"), filepath.Join(home, "node.key")

@@ -18,8 +18,10 @@ import (
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
+	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
+	"github.com/meridian-sfu/meridian/node"
 )
 
 // CheckPorts reports ports used by other programs, because the errors of the node processes would be harder to read.
@@ -46,11 +48,34 @@ func environment(environ []string, stderr io.Writer) []string {
 	return kept
 }
 
+// lockFolder keeps other meshes out of dir until the result is closed. It fails, and changes nothing, if a mesh or one
+// of the nodes runs there.
+func lockFolder(dir string, nodes []*Node) (io.Closer, error) {
+	lock, err := os.Open(dir) // #nosec G304 -- It is not read.
+	if err != nil {
+		return nil, err
+	}
+	served := func(n *Node) bool { // by 'meridian serve'
+		running, _ := node.DryRunData(node.Config{ID: n.ID, DataDir: n.dataDir(dir)}) // The node reports the error.
+		return running
+	}
+	if !disk.TryLock(lock) && disk.Locked(dir) || slices.ContainsFunc(nodes, served) {
+		_ = lock.Close()
+		return nil, fmt.Errorf("%s is in use by a running mesh: stop that, or choose another folder with --dir", dir)
+	}
+	return lock, nil
+}
+
 // Run starts the nodes with their files in dir, prints a line of JSON once all are ready, and stops them when ctx ends.
 func Run(ctx context.Context, nodes []*Node, delay map[[2]mesh.Region]time.Duration, dir, logLevel string, stdout, stderr io.Writer) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+	lock, err := lockFolder(dir, nodes)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = lock.Close() }()
 	ca, err := LoadCA(dir)
 	if err != nil {
 		return err
