@@ -250,7 +250,7 @@ func (c *Config) Validate() error {
 	}
 	if c.Latitude < -90 || c.Latitude > 90 || c.Longitude < -180 || c.Longitude > 180 {
 		bad("node.latitude, node.longitude: %g, %g is not a place on Earth", c.Latitude, c.Longitude)
-	} else if _, known := PlaceOfRegion(c.Region); c.Latitude == 0 && c.Longitude == 0 && !known && !c.Mesh.solitary() {
+	} else if c.lacksPlace() && !c.Mesh.solitary() {
 		bad("node.latitude, node.longitude: say where region %q is (it is not one of the known regions)%s", c.Region, suggestRegion(c.Region))
 	}
 	if c.DrainDeadline < 0 {

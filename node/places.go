@@ -86,3 +86,18 @@ func (c *Config) CheckPlace() error {
 	return fmt.Errorf("node.latitude, node.longitude: %g, %g is %.0f km from %s, and nearest to %s: correct or remove them, or give the region another name",
 		c.Latitude, c.Longitude, here.km(named), own, nearest)
 }
+
+func (c *Config) lacksPlace() bool {
+	_, known := PlaceOfRegion(c.Region)
+	return !known && c.Latitude == 0 && c.Longitude == 0
+}
+
+// PlaceWarning names a missing place that Validate accepts, because no other node can reach this one. It is empty for
+// the region "default", which a livekit.yaml without one gets.
+func (c *Config) PlaceWarning() string {
+	if !c.lacksPlace() || !c.Mesh.solitary() || c.Region == "" || c.Region == "default" {
+		return ""
+	}
+	return fmt.Sprintf("node.latitude, node.longitude: before you add a node, say where region %q is "+
+		"(it is not one of the known regions)%s", c.Region, suggestRegion(c.Region))
+}

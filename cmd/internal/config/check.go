@@ -30,7 +30,7 @@ type Findings struct {
 }
 
 func (r *Findings) bad(format string, args ...any) {
-	r.Errs = append(r.Errs, fmt.Errorf(format, args...))
+	r.Errs = append(r.Errs, Locate(fmt.Errorf(format, args...)))
 }
 
 func (r *Findings) warn(format string, args ...any) {
@@ -60,6 +60,9 @@ func CheckFiles(f *File, cfg *node.Config) Findings {
 		r.checkIdentity(cfg)
 	}
 	r.checkClientCertificate(f, cfg)
+	if text := cfg.PlaceWarning(); text != "" {
+		r.warn("%s", text)
+	}
 	r.Warnings = append(r.Warnings, cfg.WebhookWarnings()...)
 	return r
 }

@@ -22,7 +22,7 @@ func (f *File) NodeConfig() (node.Config, error) {
 	var errs []error
 	fail := func(key string, err error) {
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", key, err))
+			errs = append(errs, fmt.Errorf("%s: %w", key, Locate(err)))
 		}
 	}
 	cfg.ID, cfg.Region, cfg.Zone = mesh.NodeID(f.Node.ID), mesh.Region(f.Node.Region), f.Node.Zone

@@ -3,6 +3,8 @@ package config
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 )
@@ -34,4 +36,17 @@ func (f *File) expandPaths() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// Locate adds the absolute path to an error about a relative one. err may be nil.
+func Locate(err error) error {
+	failed, ok := errors.AsType[*fs.PathError](err)
+	if !ok || failed.Path == "" || filepath.IsAbs(failed.Path) {
+		return err
+	}
+	tried, unknown := filepath.Abs(failed.Path)
+	if unknown != nil {
+		return err
+	}
+	return fmt.Errorf("%w (tried %s: a relative path starts at the working directory)", err, tried)
 }

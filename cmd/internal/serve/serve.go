@@ -58,7 +58,7 @@ LIVEKIT_ variables, and says at its start what became of each setting. With thos
 				return fmt.Errorf("data_dir: cannot create %s: %w\na node stores some data: name a folder that this user can write in MERIDIAN_DATA_DIR", cfg.DataDir, err)
 			}
 			if err := file.CreateCA(log); err != nil {
-				return err
+				return config.Locate(err)
 			}
 			ctx, cancel := context.WithCancel(cmd.Context())
 			defer cancel()
@@ -71,17 +71,17 @@ LIVEKIT_ variables, and says at its start what became of each setting. With thos
 			if file.Audit.File == "" {
 				cfg.Audit = audit.DefaultDestination(cfg.DataDir, cmd.ErrOrStderr())
 			} else if cfg.Audit, err = audit.Destination(file.Audit.File, cmd.ErrOrStderr()); err != nil {
-				return cli.UsageError("%s: %w", name, err)
+				return cli.UsageError("%s: %w", name, config.Locate(err))
 			}
 			if err := obtainCertificate(ctx, cfg, log); err != nil {
-				return err
+				return config.Locate(err)
 			}
 			cfg.Media.Recording.ComposeCommand = []string{cli.Executable(), "compose", "--job", "-"}
 			reg := prometheus.NewRegistry()
 			reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 			n, err := node.New(cfg, log, reg)
 			if err != nil {
-				return err
+				return config.Locate(err)
 			}
 			go reloadAt(ctx, hangups, n)
 			go gctuning.Run(ctx)
