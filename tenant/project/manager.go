@@ -11,8 +11,8 @@ import (
 var (
 	ErrInvalid     = errors.New("invalid project")
 	ErrNotFound    = errors.New("no such project")
-	ErrConflict    = errors.New("not possible now") // The ID is taken, a limit is reached, or the mesh is not prepared for projects.
-	ErrUnavailable = errors.New("unavailable")      // The request can be repeated.
+	ErrConflict    = errors.New("not possible") // The ID is taken, a limit is reached, or projects are not set up.
+	ErrUnavailable = errors.New("unavailable")  // The request can be repeated.
 )
 
 // Manager changes the projects of the mesh. When a method returns without an error, the change is in Raft, and the nodes that answer have it.
