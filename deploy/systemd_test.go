@@ -33,7 +33,7 @@ func TestUnit(t *testing.T) {
 // Under the unit's MemoryDenyWriteExecute, ffmpeg fails to enlarge a frame with fast_bilinear, which no test outside the unit would notice.
 func TestFFmpegUsesNoScalerThatTheUnitForbids(t *testing.T) {
 	root := os.DirFS("..")
-	for _, dir := range []string{"ingress", "recording", "internal/ffmpeg"} {
+	for _, dir := range []string{"services/ingress", "services/recording", "internal/ffmpeg"} {
 		require.NoError(t, fs.WalkDir(root, dir, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
