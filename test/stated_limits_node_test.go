@@ -103,7 +103,10 @@ var _ = stateLimits(
 		page: "operations/configure.md", says: "44 KiB", max: 44 << 10, cause: "44 KiB|45056",
 		config: func(c *node.Config) {
 			doc, _ := firstShared()
-			*c = sharedText(*c, doc)
+			whole := *c
+			whole.Mesh.Bootstrap = true // A reload checks the configuration, which gets its seeds only after this.
+			whole = sharedText(whole, doc)
+			c.Keys, c.Shared = whole.Keys, whole.Shared
 		},
 		start: func(m *limitMesh) limitTrial {
 			time.Sleep(10 * time.Second) // until both nodes have compared their copy with Raft's
