@@ -117,6 +117,10 @@ describe('lists', () => {
   })
 })
 
-it.each([[{ open_tokens: true }, true], [{ open_tokens: false }, false], [{}, false]])('takes %j for open tokens: %j', async (body, open) => {
+it.each([
+  [{ open_tokens: true }, true],
+  [{ open_tokens: false }, false],
+  [{}, false],
+])('takes %j for open tokens: %j', async (body, open) => {
   expect(await hasOpenTokens(async () => Response.json(body))).toBe(open)
 })

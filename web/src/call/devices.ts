@@ -129,7 +129,9 @@ export class Devices {
     const [now, wanted, request] = [own.attributes[ceilingAttribute] ?? '', this.lowBandwidth ? saverKbit : '', `${own.sid} ${this.lowBandwidth}`]
     if (state !== ConnectionState.Connected || request === this.told) return
     this.told = request
-    if (now !== wanted && ['', saverKbit].includes(now)) own.setAttributes({ [ceilingAttribute]: wanted }).catch(() => undefined)
+    if (now !== wanted && ['', saverKbit].includes(now)) {
+      own.setAttributes({ [ceilingAttribute]: wanted }).catch(() => undefined)
+    }
   }
 
   private limitReceived(): void {
