@@ -59,11 +59,13 @@ func dialRTMP(ctx context.Context, u *url.URL, s Stream, first Packet) (connecti
 	}
 	c.writer.Conn = c.rtmpLink
 	if err := c.writer.Initialize(); err != nil {
-		c.close()
+		_ = c.conn.Close()
 		return nil, err
 	}
 	return c, nil
 }
+
+func (c *rtmpConnection) close() { c.rtmpLink.close(c.writer.Wait) }
 
 func (c *rtmpConnection) write(p Packet) error {
 	if !p.Video {

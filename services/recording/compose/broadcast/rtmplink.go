@@ -35,7 +35,6 @@ type rtmpLink struct {
 	conn    net.Conn
 	counted *bytecounter.ReadWriter
 	reader  *message.Reader
-	drained chan struct{} // closed when the server has closed the connection
 
 	mu     sync.Mutex
 	writer *message.Writer // guarded by mu
@@ -50,7 +49,7 @@ func dialLink(ctx context.Context, tcp *net.Dialer, u *url.URL) (*rtmpLink, erro
 	if err != nil {
 		return nil, err
 	}
-	l := &rtmpLink{conn: conn, counted: bytecounter.NewReadWriter(conn), drained: make(chan struct{})}
+	l := &rtmpLink{conn: conn, counted: bytecounter.NewReadWriter(conn)}
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	err = l.publish(u)
 	if stop(); errors.Is(err, io.EOF) {
@@ -60,12 +59,6 @@ func dialLink(ctx context.Context, tcp *net.Dialer, u *url.URL) (*rtmpLink, erro
 		_ = conn.Close()
 		return nil, err
 	}
-	go func() {
-		defer close(l.drained)
-		for err := error(nil); err == nil; {
-			_, err = l.Read()
-		}
-	}()
 	return l, nil
 }
 
@@ -139,7 +132,8 @@ func (l *rtmpLink) await(command *message.CommandAMF0, answer string) error {
 	}
 }
 
-// Read implements gortmplib.Conn. It passes over messages that it cannot read, and answers pings.
+// Read implements gortmplib.Conn. It passes over messages that it cannot read, and answers pings. Once the stream is
+// published, only the goroutine of gortmplib's Writer calls it.
 func (l *rtmpLink) Read() (m message.Message, err error) {
 	for range maxUnreadable {
 		if m, err = l.reader.Read(); err == nil {
@@ -167,12 +161,13 @@ func (l *rtmpLink) BytesReceived() uint64 { return l.counted.Reader.Count() }
 func (l *rtmpLink) BytesSent() uint64 { return l.counted.Writer.Count() }
 
 // close lets the server read to the end first: closing a socket with unread bytes resets it.
-func (l *rtmpLink) close() {
+// drained returns when the server has closed the connection.
+func (l *rtmpLink) close(drained func() error) {
 	defer time.AfterFunc(closeTimeout, func() { _ = l.conn.Close() }).Stop()
 	_ = l.Write(&message.CommandAMF0{ChunkStreamID: 3, Name: "deleteStream", Arguments: []any{nil, float64(1)}})
 	if half, ok := l.conn.(interface{ CloseWrite() error }); ok {
 		_ = half.CloseWrite()
 	}
-	<-l.drained
+	_ = drained()
 	_ = l.conn.Close()
 }
