@@ -222,9 +222,5 @@ func TestStateOfTheLastRelease(t *testing.T) {
 	}
 	cloud.Set(fakeaws.Account{QuotasDenied: true})
 
-	// Machines that start from now on follow manifests, and those that run stay.
-	changes := besides(c.Plan(), "create", `secret["manifest-`, "terraform_data.rollout", "terraform_data.first_apply")
-	equal(t, "changes", slices.DeleteFunc(changes, regexp.MustCompile(`^update .*aws_iam_role_policy.*: policy$`).MatchString),
-		`update module.region["us-east"].aws_autoscaling_group.edge["edges"]: capacity_reservation_specification launch_template`,
-		`update module.region["us-east"].aws_launch_template.edge["edges"]: block_device_mappings default_version latest_version monitoring user_data`)
+	equal(t, "changes", besides(c.Plan(), "create"))
 }
