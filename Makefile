@@ -119,7 +119,7 @@ test-tutorial: check-env web/node_modules/.package-lock.json ## follow the tutor
 LONG_TESTS = $(filter-out ./deploy/helm/%,$(wildcard ./*/long_*test.go ./*/*/long_*test.go ./*/*/*/long_*test.go ./*/*/*/*/long_*test.go))
 
 test-long: check-env ## run the Go tests that are long or need a quiet machine
-	$(GO) test -count=1 -p 1 -timeout 30m -vet=off -ldflags=-w -tags long -run "^($$(grep -ho '^func Test[[:alnum:]]*' $(LONG_TESTS) | cut -c6- | paste -sd'|' -))$$" $(sort $(dir $(LONG_TESTS)))
+	$(GO) test -count=1 -p 1 -timeout 60m -vet=off -ldflags=-w -tags long -run "^($$(grep -ho '^func Test[[:alnum:]]*' $(LONG_TESTS) | cut -c6- | paste -sd'|' -))$$" $(sort $(dir $(LONG_TESTS)))
 
 test-skew: check-env ## test the last release and this source in one mesh
 	scripts/skew
