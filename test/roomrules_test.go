@@ -48,7 +48,7 @@ func TestRoomsAreNotCreatedAutomatically(t *testing.T) {
 			for _, room := range []string{"unmade", "call-unmade"} {
 				require.Contains(t, eu.mayJoin(t, guest(room)), noSuchRoom)
 				require.Error(t, eu.connect(t, guest(room)))
-				named := token.Claims{Identity: "guest", Attributes: map[string]string{"meridian.user": "guest"}} // a client may set that itself
+				named := token.Claims{Identity: "guest", Attributes: map[string]string{"meridian.user": "guest"}}
 				require.Contains(t, eu.mayJoin(t, mintFor(t, room, named)), noSuchRoom)
 			}
 			encoder, viewer := newHTTPPeer(t, "unmade", "encoder"), newHTTPPeer(t, "unmade", "viewer")

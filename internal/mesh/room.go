@@ -269,7 +269,7 @@ const DirectAttribute = "meridian.direct"
 // CodecsAttribute is set by a participant to the video codecs that it decodes well. Only other clients read it.
 const CodecsAttribute = "meridian.codecs"
 
-// UserAttribute is the attribute of a participant in a call that names its user.
+// UserAttribute is the attribute of a participant in a call that names its user. A client cannot change it.
 const UserAttribute = "meridian.user"
 
 // Ringing reports whether the participant is a device that has connected while its call rings. Its subscriptions are negotiated, so that it hears at once

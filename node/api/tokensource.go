@@ -313,7 +313,11 @@ func closedClaims(req *tokenRequest, given *token.Claims) (*token.Claims, error)
 			c.Metadata = req.metadata
 		}
 		if len(req.attributes) > 0 {
-			c.Attributes = req.attributes
+			c.Attributes = maps.Clone(req.attributes)
+			delete(c.Attributes, mesh.UserAttribute) // The client may neither choose its user nor drop it.
+			if user := given.Attributes[mesh.UserAttribute]; user != "" {
+				c.Attributes[mesh.UserAttribute] = user
+			}
 		}
 	}
 	if req.roomConfig != nil && !hasRoomConfig(c, req.roomConfig) {

@@ -42,7 +42,7 @@ func (s *Session) UpdateMetadata(u signal.UpdateMetadata) {
 		}
 		if _, err := mesh.CeilingsOfAttributes(u.Attributes); err != nil {
 			answer.Reason, answer.Message = signal.RequestNotAllowed, err.Error()
-		} else if err = s.updateOwnProfile(c); errors.Is(err, errOwnProfile) {
+		} else if err = s.updateOwnProfile(c); errors.Is(err, errOwnProfile) || errors.Is(err, errOwnUser) {
 			answer.Reason, answer.Message = signal.RequestNotAllowed, err.Error()
 		} else if err != nil {
 			answer.Reason, answer.Message = signal.RequestLimitExceeded, err.Error()
@@ -53,12 +53,19 @@ func (s *Session) UpdateMetadata(u signal.UpdateMetadata) {
 	})
 }
 
-var errOwnProfile = errors.New("the token does not allow the participant to update its own metadata")
+var (
+	errOwnProfile = errors.New("the token does not allow the participant to update its own metadata")
+	errOwnUser    = errors.New("a participant cannot change its attribute " + mesh.UserAttribute)
+)
 
-// updateOwnProfile publishes a change that the participant asks for. It returns errOwnProfile, or the limit in its way.
+// updateOwnProfile publishes a change that the participant asks for. It returns errOwnProfile, errOwnUser, or the limit
+// in its way.
 func (s *seat) updateOwnProfile(c directory.Change) error {
 	if !s.record.Permission.CanUpdateMetadata && !s.needsNoGrant(c) {
 		return errOwnProfile
+	}
+	if user, set := c.Attributes[mesh.UserAttribute]; set && user != s.record.Attributes[mesh.UserAttribute] {
+		return errOwnUser
 	}
 	c.Attributes = withAuthor(c.Attributes, false)
 	err := s.changeProfile(c)

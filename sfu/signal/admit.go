@@ -163,7 +163,7 @@ func (j *JoinRequest) validate() error {
 }
 
 // applyClientProfile lets the client's own metadata and attributes override the token's, if the token permits that. Empty values are
-// ignored.
+// ignored, and the user stays the token's.
 func (j *JoinRequest) applyClientProfile() {
 	metadata, attributes := j.Metadata, j.Attributes
 	j.Metadata, j.Attributes = j.Claims.Metadata, maps.Clone(j.Claims.Attributes)
@@ -174,7 +174,7 @@ func (j *JoinRequest) applyClientProfile() {
 		j.Metadata = metadata
 	}
 	for k, v := range attributes {
-		if v == "" {
+		if v == "" || k == mesh.UserAttribute {
 			continue
 		}
 		if j.Attributes == nil {
