@@ -65,7 +65,7 @@ func TestWindowMeasuresAllProcessors(t *testing.T) {
 	require.Zero(t, many.Extra(now), "two fifths of one processor in sixteen")
 	work(one, 2*ms)
 	require.Equal(t, Longest-Shortest, one.Extra(now))
-	require.Zero(t, testing.AllocsPerRun(1, func() { work(one, 2*ms) }))
+	require.Zero(t, testing.AllocsPerRun(50, func() { work(one, 2*ms) }))
 
 	now += forgetAfter
 	require.Zero(t, one.Extra(now), "the first packet after a rest")
