@@ -206,13 +206,13 @@ bench-scenes: build $(TOOLS)/$(PEER) ## compare Meridian and another server for 
 	@scripts/need chromium netns
 	mkdir -p bench/results
 	bin/meridian bench scenes --peer $(TOOLS)/$(PEER) --out bench/results/scenes.json >bench/results/scenes.md
-	scripts/put-table bench-scenes bench/results/scenes.md docs/planning/performance.md
+	scripts/put-table bench-scenes bench/results/scenes.md bench/RESULTS.md
 	@cat bench/results/scenes.md
 
 bench-call: build $(TOOLS)/$(PEER) ## compare calls over bad paths through Meridian and another server; about an hour
 	@scripts/need chromium netns
 	scripts/bench-call $(TOOLS)/$(PEER) bench/results
-	scripts/put-table bench-call bench/results/call.md docs/planning/performance.md
+	scripts/put-table bench-call bench/results/call.md bench/RESULTS.md
 
 bench-mobile: build $(TOOLS)/$(PEER) ## compare calls on mobile networks, generated or those in TRACES=FOLDER; about an hour
 	@scripts/need chromium ffmpeg netns
@@ -225,7 +225,7 @@ bench-join: build $(TOOLS)/$(PEER) ## compare how soon people see each other thr
 	bin/meridian bench join --peer $(TOOLS)/$(PEER) --rtt 100ms --rounds 1 --out bench/results/join-regions.json >/dev/null
 	bin/meridian bench join --peer $(TOOLS)/$(PEER) --rounds 1 --meetings 5 --people 3 --lines 720 --screen 1080 --stay 6s --out bench/results/join-weak.json >/dev/null
 	bin/meridian bench join --show bench/results/join.json bench/results/join-regions.json bench/results/join-weak.json >bench/results/join.md
-	scripts/put-table bench-join bench/results/join.md docs/planning/performance.md
+	scripts/put-table bench-join bench/results/join.md bench/RESULTS.md
 
 chaos: build web/node_modules/.package-lock.json test/sdk/node_modules/.package-lock.json ## cause every fault 30 times under a running call, in browsers and in a native SDK; about four hours
 	@scripts/need chromium ffmpeg netns

@@ -35,7 +35,7 @@ type routeList struct {
 var otherFields = []string{"name", "title", "role", "project", "user", "replace", "consent", "end_encryption"}
 
 func documentedRoutes(t *testing.T) routeList {
-	page, err := os.ReadFile("../docs/operations/security.md")
+	page, err := os.ReadFile("../docs/reference/authorization.md")
 	require.NoError(t, err)
 	list := routeList{fields: map[string][]string{}}
 	for _, row := range regexp.MustCompile("(?m)^\\| (`.*?`) \\|  \\|").FindAllStringSubmatch(string(page), -1) {

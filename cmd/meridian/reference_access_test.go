@@ -38,7 +38,7 @@ const (
 	joinByLink       = "POST /v1/meeting/join"
 )
 
-// tokenKind is a column of the table in docs/operations/security.md. All its tokens have to get the same answers.
+// tokenKind is a column of the table in docs/reference/authorization.md. All its tokens have to get the same answers.
 type tokenKind struct {
 	name   string
 	tokens func(p *accessProbe) []string
@@ -318,7 +318,7 @@ func TestReferenceAccess(t *testing.T) {
 			rows = append(rows, row)
 		}
 	}
-	page, err := reference.Open(filepath.Join(repository, "docs/operations/security.md"))
+	page, err := reference.Open(filepath.Join(repository, "docs/reference/authorization.md"))
 	require.NoError(t, err)
 	page.Fill("tokens and routes", reference.Table(header, rows))
 	require.NoError(t, page.Check())
