@@ -78,6 +78,18 @@ func (c *Config) checkKeys(keys token.Keys) error {
 	return errors.Join(errs...)
 }
 
+// KeysFileError is the error of Config.ReadKeys for a file that is invalid, missing or forbidden to read.
+type KeysFileError struct {
+	Err error
+	Has func(key, secret string) bool // reports whether the file still shows a key
+}
+
+// Error implements error.
+func (e *KeysFileError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *KeysFileError) Unwrap() error { return e.Err }
+
 // keyReloader follows the files of the configured API keys.
 type keyReloader struct {
 	settings *liveConfig
@@ -90,12 +102,12 @@ type keyReloader struct {
 	stale atomic.Bool // the latest reload has failed
 }
 
-// run replaces the API keys when their files change. If the new keys are invalid, the current ones stay valid.
+// run replaces the API keys when their files change. An invalid file adds no key, but still removes some.
 func (kr *keyReloader) run(ctx context.Context) error {
 	var logged logonce.Latest
 	for wait.For(ctx, keysInterval) {
 		if err := kr.reload(); logged.IsNew(err) {
-			kr.log.Error("API keys not reloaded, the previous ones stay valid", "err", err)
+			kr.log.Error("API keys not reloaded: only the previous ones that the file still has stay valid", "err", err)
 		}
 	}
 	return nil
@@ -110,26 +122,38 @@ func (kr *keyReloader) reload() error {
 	}
 	next, err := cfg.ReadKeys()
 	if err == nil {
-		err = cfg.checkKeys(next)
+		if err = cfg.checkKeys(next); err == nil {
+			kr.replaceLocked("files", next)
+			return nil
+		}
+		err = &KeysFileError{err, func(key, secret string) bool { return next[key] == secret }}
 	}
-	if err != nil {
-		kr.stale.Store(true)
-		return err
+	failedBefore := kr.stale.Swap(true) // The first time, the file may be half written.
+	if invalid, ok := errors.AsType[*KeysFileError](err); ok && failedBefore {
+		left := maps.Clone(kr.keys.ofConfig())
+		maps.DeleteFunc(left, func(key, secret string) bool { return !invalid.Has(key, secret) })
+		kr.setLocked("files", left) // The webhooks' signer is chosen anew only from a valid file.
 	}
-	kr.replaceLocked("files", next)
-	return nil
+	return err
 }
 
 // replaceLocked puts valid keys in force, and reports whether they have changed.
 func (kr *keyReloader) replaceLocked(actor string, next token.Keys) bool {
 	kr.stale.Store(false)
+	changed := kr.setLocked(actor, next)
+	if changed {
+		kr.signer.update()
+	}
+	return changed
+}
+
+func (kr *keyReloader) setLocked(actor string, next token.Keys) (changed bool) {
 	before := kr.keys.setConfigured(next)
 	if next.Equal(before) {
 		return false
 	}
 	kr.log.Info("API keys changed", "keys", len(next), "previous", len(before))
 	kr.auditChanges(actor, before, next)
-	kr.signer.update()
 	return true
 }
 

@@ -33,11 +33,13 @@ func TestAPIKeysReload(t *testing.T) {
 	r.settings.get().ReadKeys = func() (token.Keys, error) { return next, nil }
 	require.NoError(t, r.reload())
 	require.Equal(t, next, r.keys.current(), "the old and the new key are valid")
-	next = token.Keys{"new": "short"}
+	next = token.Keys{"new": secret + "2", "typo": "short", "added": secret + "3"}
 	require.Error(t, r.reload())
-	require.Len(t, r.keys.current(), 2, "invalid keys are ignored")
+	require.Len(t, r.keys.current(), 2, "the file may be half written")
+	require.Error(t, r.reload())
+	require.Equal(t, token.Keys{"new": secret + "2"}, r.keys.current(), "an invalid file removes keys, and adds none")
 	made, madeSecret := token.NewKey("shop")
-	next = token.Keys{made: secret}
+	next = token.Keys{"new": secret + "2", made: secret}
 	require.ErrorContains(t, r.reload(), "that the mesh makes")
 	r.keys.setProjects(project.NewSet(&project.Project{ID: "shop", Keys: []project.Key{{ID: made, Secret: madeSecret}}}))
 	next = token.Keys{"new": secret + "2"}

@@ -48,6 +48,7 @@ type Config struct {
 	// AllowShortSecrets accepts secrets of fewer than 32 bytes, as LiveKit's server does.
 	AllowShortSecrets bool
 	// ReadKeys is called regularly, and its result replaces Keys. Nil: the keys never change.
+	// A *KeysFileError removes the keys that the file lacks.
 	ReadKeys func() (token.Keys, error)
 	// Reread returns the configuration as it is now, for Node.Reload. Nil: it never changes.
 	Reread func() (Config, error)

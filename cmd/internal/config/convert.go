@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -143,17 +142,4 @@ func set[T any](to *T, from *T) {
 	if from != nil {
 		*to = *from
 	}
-}
-
-// readKeys reads a YAML file of "key: secret" lines.
-func readKeys(name string) (token.Keys, error) {
-	data, err := os.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	keys := token.Keys{}
-	if err := userinput.DecodeYAML(data, &keys, ""); err != nil {
-		return nil, fmt.Errorf("%s: %w (write one 'key: secret' per line)", name, err)
-	}
-	return keys, nil
 }

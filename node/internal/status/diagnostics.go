@@ -114,7 +114,7 @@ func (d *Diagnostics) Warnings(now time.Time) (list []warnings.Warning) {
 		})
 	}
 	if d.deps.KeysStale() { // without the error: /readyz is public, and a typo can make a secret the name of a key
-		text := "keys_file is not valid, so the previous API keys stay valid, removed ones too: " +
+		text := "keys_file is not valid, so only the previous API keys that it still has are valid: " +
 			"correct the file; 'meridian check-config' says what is wrong"
 		list = append(list, warnings.Warning{About: warnings.APIKeys, Text: text, Urgent: true})
 	}
