@@ -28,9 +28,10 @@ const (
 	maxShardBytes = 32 << 10
 	fewMarks      = 8 // A full shard drops longer lists of marks before it drops entries.
 
-	// An entry without marks is only for nodes that have missed its change, and expires.
+	// An entry without marks or an erasure is only for nodes that have missed its change, and expires.
 	keepVersion = 24 * time.Hour
-	keepErasure = 30 * 24 * time.Hour
+	// An erasure does not expire. From this age on it gives way to marks.
+	oldErasure = 30 * 24 * time.Hour
 )
 
 // Key stands for a user of a project.
@@ -187,18 +188,16 @@ func (s *Shard) Rebuild(before *Shard, found map[Key]Entry) {
 	}
 }
 
-// Trim drops what has expired, and then what does not fit: entries without marks, long lists of marks, and last the oldest entries.
+// Trim drops what has expired, and then what does not fit, each from the oldest on: mere versions, old erasures, long
+// lists of marks, other marks, and last the erasures, for which the database cannot stand in.
 func (s *Shard) Trim(now time.Time) {
 	size := headerBytes
 	for k, e := range s.Entries {
-		if now.Sub(time.UnixMilli(e.Erased)) > keepErasure {
-			e.Erased = 0
-		}
 		if !e.Forbids() && e.Erased == 0 && now.Sub(time.UnixMilli(e.Version)) > keepVersion {
 			delete(s.Entries, k)
 			continue
 		}
-		s.Entries[k], size = e, size+e.size()
+		size += e.size()
 	}
 	if size <= maxShardBytes {
 		return
@@ -206,18 +205,29 @@ func (s *Shard) Trim(now time.Time) {
 	oldest := slices.SortedFunc(maps.Keys(s.Entries), func(a, b Key) int {
 		return cmp.Or(cmp.Compare(s.Entries[a].Version, s.Entries[b].Version), cmp.Compare(a, b))
 	})
+	needed := func(e *Entry) bool {
+		return e.Forbids() || e.Erased != 0 || now.Sub(time.UnixMilli(e.Version)) < time.Minute
+	}
+	drop := func(e *Entry) bool {
+		s.Partial = s.Partial || e.Forbids()
+		return false
+	}
 	for _, shrink := range []func(*Entry) (keep bool){
-		func(e *Entry) bool { return e.Forbids() || now.Sub(time.UnixMilli(e.Version)) < time.Minute },
+		needed,
+		func(e *Entry) bool {
+			if !e.Forbids() && now.Sub(time.UnixMilli(e.Erased)) > oldErasure {
+				e.Erased = 0
+			}
+			return needed(e)
+		},
 		func(e *Entry) bool {
 			if len(e.Marks) > fewMarks {
 				e.Marks, e.Opaque = nil, true
 			}
 			return true
 		},
-		func(e *Entry) bool {
-			s.Partial = s.Partial || e.Forbids()
-			return false
-		},
+		func(e *Entry) bool { return e.Erased != 0 || drop(e) },
+		drop,
 	} {
 		for _, k := range oldest {
 			if e, listed := s.Entries[k]; listed && size > maxShardBytes {

@@ -42,14 +42,36 @@ func TestFullShardAllowsNothingForbidden(t *testing.T) {
 	}
 }
 
-func TestOnlyMarksLastForEver(t *testing.T) {
+func TestMarksAndErasuresDoNotExpire(t *testing.T) {
 	at := now.UnixMilli()
 	s := &Shard{Entries: map[Key]Entry{1: {Version: at}, 2: {Version: at, Erased: at}, 3: {Version: at, Marks: []Mark{1}}}}
-	for gone, age := range []time.Duration{keepVersion, keepErasure, 100 * keepErasure} {
-		s.Trim(now.Add(age))
-		require.Len(t, s.Entries, 3-gone)
-	}
+	s.Trim(now.Add(keepVersion))
+	require.Len(t, s.Entries, 3)
+	s.Trim(now.AddDate(10, 0, 0))
+	require.Len(t, s.Entries, 2)
+	require.Equal(t, at, s.Entries[2].Erased)
 	require.Equal(t, Denied, s.Check(3, 1))
+}
+
+// The database stands in for a block that does not fit, and nothing does for an erasure.
+func TestFullShardKeepsErasures(t *testing.T) {
+	at := now.Add(-time.Hour).UnixMilli()
+	s := &Shard{Entries: map[Key]Entry{0: {Version: at, Erased: at}}}
+	for k := range Key(4000) {
+		s.Put(k+1, Entry{Version: now.UnixMilli(), Marks: []Mark{1}})
+	}
+	s.Trim(now)
+	require.Equal(t, at, s.Entries[0].Erased)
+
+	old := now.AddDate(-1, 0, 0).UnixMilli()
+	s = &Shard{Entries: map[Key]Entry{0: {Version: old - 1, Erased: old - 1, Marks: []Mark{1}}}}
+	for k := range Key(4000) {
+		s.Put(k+1, Entry{Version: old, Erased: old})
+	}
+	s.Trim(now)
+	require.LessOrEqual(t, len(s.Encode()), maxShardBytes)
+	require.Equal(t, Denied, s.Check(0, 1), "old erasures do not crowd out the blocks")
+	require.Greater(t, len(s.Entries), 1500)
 }
 
 func TestRebuildKeepsWhatChangedDuringTheScan(t *testing.T) {
