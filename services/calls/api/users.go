@@ -34,7 +34,8 @@ type userBody struct {
 
 func describeUser(u *user.User) userBody {
 	body := userBody{ID: u.ID, Name: u.Name, Settings: u.Settings, Version: u.Version}
-	body.Devices, body.EndedTokens, body.TokensFrom = make([]deviceBody, len(u.Devices)), nil, 0
+	body.Devices = make([]deviceBody, len(u.Devices))
+	body.EndedTokens, body.KeptTokens, body.TokensFrom = nil, nil, 0
 	for i, d := range u.Devices {
 		if body.Devices[i].ID = d.ID; d.Push != nil {
 			body.Devices[i].Service = d.Push.Service

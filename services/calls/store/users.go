@@ -46,13 +46,13 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	var others []string // the users from whom the address is taken
 	s.lockUser(up, now)
 	s.users([]string{up.User}, &found)
-	var tokens []user.TokenID // that the device has used
+	tokens := map[string][]user.TokenID{} // that each device has used
 	if up.Device != "" {
-		var column string
-		s.Each(`SELECT token FROM devices WHERE user_id = ? AND id = ?`,
-			[]any{s.Stored(up.User), up.Device}, []any{&column}, func() error {
+		var device, column string
+		s.Each(`SELECT id, token FROM devices WHERE user_id = ?`,
+			[]any{s.Stored(up.User)}, []any{&device, &column}, func() error {
 				for token := range strings.FieldsSeq(column) {
-					tokens = append(tokens, user.TokenID(token))
+					tokens[device] = append(tokens[device], user.TokenID(token))
 				}
 				return nil
 			})
@@ -97,6 +97,7 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	out.Narrowed = len(others) > 0 || u.Unlisted && !was.Unlisted || was.VisibleTo == user.Everyone && u.VisibleTo != user.Everyone ||
 		slices.ContainsFunc(was.Contacts, func(id string) bool { return was.ShowsTo(id) && !u.ShowsTo(id) })
 	out.Widened = len(u.Blocked) < len(was.Blocked) || was.Status == user.DoNotDisturb && u.Status != was.Status
+	u.ExpireKeptTokens(now)
 	switch d := u.Device(up.Device); {
 	case up.Device == "":
 	case up.Remove:
@@ -107,7 +108,11 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 			unknown := up.Verify && !hasHad(u, past.Consents, up.Device)
 			u.Lose(up.Device, now)
 			u.LostDevice(up.Device).Unknown = unknown
-			u.EndTokens(tokens, now)
+			u.EndTokens(slices.Concat(tokens[up.Device], u.KeptTokens[up.Device], u.KeptTokens[user.AnyDevice]), now)
+			delete(u.KeptTokens, up.Device)
+			delete(u.KeptTokens, user.AnyDevice)
+		} else {
+			u.KeepTokens(up.Device, tokens[up.Device], now)
 		}
 		s.Exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, s.Stored(u.ID), up.Device)
 	case up.Dead != "":
@@ -116,7 +121,8 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 		}
 	case up.Seen && u.KeepsOut(up.Device, up.Issued):
 	default:
-		if s.useDevice(u, up.Device, user.AddTokens(tokens, []user.TokenID{up.Token}, now), now); up.Push != nil {
+		tokens[up.Device] = user.AddTokens(tokens[up.Device], []user.TokenID{up.Token}, now)
+		if s.useDevice(u, up.Device, tokens, now); up.Push != nil {
 			consents = append(consents, user.Consent{Purpose: "push", Device: up.Device, Given: true})
 			s.takeAddress(u.ID, up.Device, up.Push, now)
 		}
@@ -135,7 +141,7 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 // hasHad reports whether a user is known to have had a device.
 func hasHad(u *user.User, consents []user.Consent, device string) bool {
 	lost := u.LostDevice(device)
-	return u.Device(device) != nil || lost != nil && !lost.Unknown ||
+	return u.Device(device) != nil || u.KeptTokens[device] != nil || lost != nil && !lost.Unknown ||
 		slices.ContainsFunc(consents, func(c user.Consent) bool { return c.Device == device })
 }
 
@@ -165,13 +171,14 @@ func (s *session) lockUser(up *Update, now time.Time) {
 }
 
 // useDevice creates a device or notes its use, with all its tokens. A new one has read all earlier events.
-func (s *session) useDevice(u *user.User, id string, tokens []user.TokenID, now time.Time) {
+func (s *session) useDevice(u *user.User, id string, tokens map[string][]user.TokenID, now time.Time) {
 	if u.Device(id) == nil && len(u.Devices) >= user.MaxDevices {
 		s.Exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, s.Stored(u.ID), u.Devices[0].ID)
+		u.KeepTokens(u.Devices[0].ID, tokens[u.Devices[0].ID], now)
 		u.Devices = u.Devices[1:]
 	}
 	var column strings.Builder
-	for _, token := range tokens {
+	for _, token := range tokens[id] {
 		column.WriteString(string(token) + " ")
 	}
 	s.Exec(`INSERT INTO devices (project, user_id, id, push, read_until, used_at, token) VALUES (?, ?, ?, '', ?, ?, ?)

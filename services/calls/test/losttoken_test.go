@@ -1,6 +1,7 @@
 package test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -71,6 +72,34 @@ func TestEarlierTokensOfALostDeviceEndWithIt(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			m.a.as("").refused(404, "no_device", "DELETE", "/v1/devices/tablet?user=bob", "")
 			later.ok("GET", "/v1/calls", "")
+		}
+	})
+}
+
+func TestTokensOfARemovedDeviceEndWhenItIsLost(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, m *cluster) {
+		for name, remove := range map[string]func(phone client){
+			"unregistered": func(phone client) { phone.ok("DELETE", "/v1/devices/phone", "") },
+			"replaced": func(client) {
+				for i := range user.MaxDevices {
+					time.Sleep(time.Second)
+					m.a.as("replaced").connect(fmt.Sprint("browser-", i)).close()
+				}
+			},
+		} {
+			phone := m.c.as(name)
+			phone.connect("phone").close()
+			time.Sleep(2 * time.Second)
+			laptop := m.b.as(name)
+			laptop.connect("laptop").close()
+			laptop.ok("DELETE", "/v1/devices/laptop", "")
+			remove(phone)
+			require.NotContains(t, phone.ok("GET", "/v1/users/me", "").text, "phone")
+
+			m.a.as("").ok("DELETE", "/v1/devices/phone?user="+name, "")
+			time.Sleep(2 * time.Second)
+			phone.refused(401, "unauthorized", "GET", "/v1/calls", "")
+			laptop.ok("GET", "/v1/calls", "")
 		}
 	})
 }

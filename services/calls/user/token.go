@@ -46,6 +46,28 @@ func AddTokens(list, more []TokenID, now time.Time) []TokenID {
 	return all
 }
 
+// KeepTokens remembers the tokens of a device that is removed, so that a later sign-out ends them. Beyond MaxDevices
+// they count as those of any device.
+func (u *User) KeepTokens(device string, tokens []TokenID, now time.Time) {
+	if u.KeptTokens == nil {
+		u.KeptTokens = map[string][]TokenID{}
+	}
+	if u.KeptTokens[device] == nil && len(u.KeptTokens) >= MaxDevices {
+		device = AnyDevice
+	}
+	u.KeptTokens[device] = append(u.KeptTokens[device], tokens...)
+	u.ExpireKeptTokens(now)
+}
+
+// ExpireKeptTokens forgets the kept tokens that have expired.
+func (u *User) ExpireKeptTokens(now time.Time) {
+	for device, tokens := range u.KeptTokens {
+		if u.KeptTokens[device] = AddTokens(tokens, nil, now); len(u.KeptTokens[device]) == 0 {
+			delete(u.KeptTokens, device)
+		}
+	}
+}
+
 // EndTokens adds to EndedTokens, and forgets those that have expired. If not all can be named, it ends all tokens that
 // the user has.
 func (u *User) EndTokens(tokens []TokenID, now time.Time) {

@@ -48,6 +48,9 @@ type Settings struct {
 
 	EndedTokens []TokenID `json:"ended_tokens,omitempty"` // of the devices that were signed out, until they expire
 	TokensFrom  int64     `json:"tokens_from,omitempty"`  // Unix seconds; tokens issued earlier have ended
+
+	// KeptTokens are those of removed devices that are not signed out, by device, until they expire.
+	KeptTokens map[string][]TokenID `json:"kept_tokens,omitempty"`
 }
 
 // Visibility says who may see a user's presence.
