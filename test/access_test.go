@@ -206,11 +206,10 @@ func TestTokensEndWithTheirCall(t *testing.T) {
 		us.asUser(t, "alice", "POST", "/v1/calls/"+c.ID+"/leave", "")
 		client.awaitLeave(t)
 		eu.asUser(t, "bob", "PUT", "/v1/users/me", `{"blocked":["alice"]}`)
-		eu.keepsOut(t, guest, "the call has ended")
 		for _, after := range []time.Duration{0, 130 * time.Second} { // nodes forget a call after two minutes
 			time.Sleep(after)
 			for _, n := range []*testNode{us, eu} {
-				for _, jwt := range []string{c.Token, bob.Token, client.next, prepare, earlier} {
+				for _, jwt := range []string{c.Token, bob.Token, client.next, prepare, earlier, guest} {
 					n.keepsOut(t, jwt, "the call has ended")
 				}
 				n.answers(t, http.StatusOK, bob.Token, "GET /v1/recordings", "")

@@ -80,11 +80,26 @@ func (s *Service) Allows(ctx context.Context, c *token.Claims, identity mesh.Ide
 	case !needsCall && b.User != "":
 		return s.keepsRecordings(ctx, id, b.User)
 	case !needsCall && sure: // The call of a shard node that does not answer may keep a guest out.
-		return nil
+		return s.admitsStranger(ctx, id, use)
 	case sure && s.cluster.Quorum():
 		return call.ErrEnded
 	}
 	return ErrUnknown
+}
+
+// admitsStranger returns why somebody who is no user may not enter the room of a call that no node knows. Only the
+// database tells a call that has ended from a room of the application.
+func (s *Service) admitsStranger(ctx context.Context, id string, use token.Use) error {
+	if use != token.Join && use != token.Route && use != token.Obtain {
+		return nil
+	}
+	switch found, err := s.db.try(ctx, &store.Request{Calls: &store.Query{ID: id}}); {
+	case err != nil:
+		return ErrUnknown
+	case len(found.Calls) > 0:
+		return call.ErrEnded
+	}
+	return nil
 }
 
 // keepsRecordings returns why somebody who took part in a call that nodes have forgotten may not use its recordings. Only the database still knows
