@@ -18,6 +18,7 @@ import (
 	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/tenant/token"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
@@ -44,7 +45,7 @@ func (b backendClock) mint(t *testing.T, identity mesh.Identity, grant token.Gra
 	return raw
 }
 
-// undatedToken is a token for Alice as LiveKit's SDK for Node made it until the end of 2025.
+// undatedToken is a token for Alice that does not say when it was issued, as those of LiveKit's SDK for Kotlin.
 func undatedToken(t *testing.T, room string, ttl time.Duration) string {
 	t.Helper()
 	raw, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
@@ -195,7 +196,6 @@ func TestRemovalRevokesEarlierTokens(t *testing.T) {
 		reloading := mintFor(t, "empty", token.Claims{Identity: "alice"})
 		assert.ErrorContains(t, nodes[1].removeAlice(t, "empty"), "not_found")
 		assert.Contains(t, nodes[0].mayJoin(t, reloading), revokedText, "somebody who was away for the moment")
-		assert.Equal(t, "success", nodes[0].mayJoin(t, undatedToken(t, "empty", time.Hour)))
 
 		kept := mintFor(t, "kept", token.Claims{Identity: "alice"})
 		alice := nodes[0].signalAs(t, kept)
@@ -209,7 +209,7 @@ func TestRemovalRevokesEarlierTokens(t *testing.T) {
 func TestRemovalRevokesUndatedTokens(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		n := startRightsMesh(t, "us-east")[0]
-		for _, ttl := range []time.Duration{2 * time.Minute, 6 * time.Hour, 48 * time.Hour} {
+		for _, ttl := range []time.Duration{token.DefaultTTL, 48 * time.Hour} {
 			room := ttl.String()
 			for range 2 {
 				first := undatedToken(t, room, ttl)
@@ -222,6 +222,51 @@ func TestRemovalRevokesUndatedTokens(t *testing.T) {
 				}
 				assert.Equal(t, "success", n.mayJoin(t, undatedToken(t, room, ttl)), room)
 			}
+		}
+
+		spare := undatedToken(t, "spare", token.DefaultTTL)
+		n.signalAs(t, undatedToken(t, "spare", time.Hour)) // as one that is five hours old
+		require.NoError(t, n.removeAlice(t, "spare"))
+		assert.Contains(t, n.mayJoin(t, spare), "set nbf", "a token that she has kept back")
+
+		reloading := undatedToken(t, "away", token.DefaultTTL)
+		assert.ErrorContains(t, n.removeAlice(t, "away"), "not_found")
+		assert.Contains(t, n.mayJoin(t, reloading), revokedText)
+		assert.Equal(t, "success", n.mayJoin(t, undatedToken(t, "away", token.DefaultTTL)))
+	})
+}
+
+func TestRemovedGuestChoosesNoOtherIdentity(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := startRightsMesh(t, "us-east")[0]
+		enter := func(link, identity string) string {
+			body := map[string]string{"participant_identity": identity}
+			return succeeds[api.TokenResponse](t, n, link, "POST", "/v1/edge", body).ParticipantToken
+		}
+		for room, c := range map[string]struct {
+			identity string
+			until    time.Duration // gives revoke_token_ts
+		}{"chosen": {"eve", 0}, "random": {"", 0}, "explicit": {"eve", time.Second}} {
+			link := mintFor(t, room, token.Claims{})
+			n.signalAs(t, mintFor(t, room, token.Claims{Identity: "alice"}))
+			require.NoError(t, n.removeAlice(t, room)) // She is no guest.
+			other, spare := n.signalAs(t, enter(link, "gus")), enter(link, "spare")
+			removal := &livekit.RoomParticipantIdentity{
+				Room: room, Identity: n.signalAs(t, enter(link, c.identity)).joined.Participant.Identity,
+			}
+			if c.until > 0 {
+				removal.RevokeTokenTs = time.Now().Add(c.until).Unix()
+			}
+			_, err := n.roomClient().RemoveParticipant(t.Context(), removal)
+			require.NoError(t, err)
+			time.Sleep(time.Second)
+
+			n.answers(t, http.StatusUnauthorized, link, "POST /v1/edge", `{"participant_identity":"disguised"}`)
+			assert.Contains(t, n.mayJoin(t, spare), revokedText, room)
+			_, err = n.roomClient().GetParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: room, Identity: "gus"})
+			require.NoError(t, err, "%s: the other guests stay", room)
+			assert.Equal(t, "success", n.mayJoin(t, other.next), "%s: and can reconnect", room)
+			assert.Equal(t, "success", n.mayJoin(t, enter(mintFor(t, room, token.Claims{}), "newcomer")), room)
 		}
 	})
 }
@@ -269,7 +314,7 @@ func TestTakenPermissionStaysTaken(t *testing.T) {
 		us, eu := nodes[0], nodes[1]
 		for room, mint := range map[string]func() string{
 			"dated":   func() string { return mintFor(t, "dated", token.Claims{Identity: "alice"}) },
-			"undated": func() string { return undatedToken(t, "undated", time.Hour) },
+			"undated": func() string { return undatedToken(t, "undated", token.DefaultTTL) },
 		} {
 			rejoin := func(n *testNode, raw string) *livekit.ParticipantPermission {
 				defer time.Sleep(time.Second) // until all nodes have the new session

@@ -286,10 +286,8 @@ func closedClaims(req *tokenRequest, given *token.Claims) (*token.Claims, error)
 		return forbid(fmt.Sprintf("the token is for room %.64q, not %.64q", c.Grant.Room, req.room), "request the token's room, or create a token for this one")
 	}
 	switch {
-	case c.Identity == "" && req.identity == "":
-		c.Identity = mesh.Identity(mesh.NewID("guest-"))
 	case c.Identity == "":
-		c.Identity, c.Guest = req.identity, mesh.NewID("GU_")
+		c.Identity, c.Guest = cmp.Or(req.identity, mesh.Identity(mesh.NewID("guest-"))), mesh.NewID("GU_")
 	case req.identity != "" && req.identity != c.Identity:
 		return forbid(fmt.Sprintf("the token is for participant %.64q, not %.64q", c.Identity, req.identity), "request the token's identity or none, or create a token for this one")
 	}

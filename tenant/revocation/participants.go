@@ -12,7 +12,7 @@ import (
 // Cutoff separates the tokens from before an event from the later ones. Its times are the first that are not affected.
 type Cutoff struct {
 	Start  int64 // in Unix seconds
-	Expiry int64 // for tokens without a start; 0 unless the participant has come with one
+	Expiry int64 // for tokens without a start; 0 if the participant has come with one that has
 }
 
 // Remove revokes the tokens of a participant in the room. Unless the cutoff has an Expiry, that includes all tokens
@@ -22,11 +22,6 @@ func (s *Store) Remove(ctx context.Context, room mesh.RoomName, who mesh.Identit
 		return s.publish(ctx, record{keyOf(room, who), c.Start})
 	}
 	return s.publish(ctx, record{datedTokens.key(room, who), c.Start}, record{undatedTokens.key(room, who), c.Expiry})
-}
-
-// RemoveAbsent is Remove for somebody who is not in the room. It leaves tokens without a start as they are.
-func (s *Store) RemoveAbsent(ctx context.Context, room mesh.RoomName, who mesh.Identity, c Cutoff) error {
-	return s.publish(ctx, record{datedTokens.key(room, who), c.Start})
 }
 
 // Refuses reports whether a participant's token is revoked.

@@ -59,13 +59,17 @@ func NewAccess(cfg Config, deps AccessDeps) *Access {
 	return &Access{cfg: cfg, deps: deps}
 }
 
-// TokenRevoked reports whether a token is revoked. Tokens without a room or an identity, such as those of applications,
-// cannot be.
+// revocable reports whether a token is a participant's, or one with which guests get theirs. A backend's is neither.
+func revocable(c *token.Claims) bool {
+	return c.Grant.Room != "" && (c.Identity != "" || c.Grant.RoomJoin)
+}
+
+// TokenRevoked reports whether a token is revoked.
 func (a *Access) TokenRevoked(c *token.Claims) bool {
 	if c.SignIn != "" && (SignIns{a.deps.Revocations}).Revoked(c.Project, c.SignIn) {
 		return true
 	}
-	return c.Identity != "" && c.Grant.Room != "" && a.deps.Revocations.Refuses(c.Room(), c.Identity, c.Date())
+	return revocable(c) && a.deps.Revocations.Refuses(c.Room(), c.Identity, c.Date())
 }
 
 // Denied returns the permissions that the server API has taken from a token's bearer since it was issued.
@@ -89,14 +93,16 @@ func (a *Access) Remaining(c *token.Claims) *token.Claims {
 
 // checkRevocation refuses a token that is revoked, or may be. It asks again, because the caller may have asked before
 // the node had caught up.
-func (a *Access) checkRevocation(ctx context.Context, c *token.Claims) error {
-	if c.Identity == "" || c.Grant.Room == "" {
+func (a *Access) checkRevocation(ctx context.Context, c *token.Claims, use token.Use) error {
+	if !revocable(c) {
 		return nil
 	}
 	if !awaitRevocations(ctx, a.deps.Revocations) {
 		return errCatchingUp
 	}
-	if a.TokenRevoked(c) {
+	// A removed guest may have got tokens for further identities. Those who have joined with one stay.
+	newGuest := c.Guest != "" && !c.Renewed() && (use == token.Join || use == token.Route)
+	if a.TokenRevoked(c) || newGuest && a.deps.Revocations.Refuses(c.Room(), "", c.Date()) {
 		return token.ErrRevoked
 	}
 	return nil
@@ -126,7 +132,7 @@ func undecided(err error) bool {
 func (a *Access) allows(
 	ctx context.Context, c *token.Claims, identity mesh.Identity, use token.Use, resumes bool,
 ) error {
-	if err := a.checkRevocation(ctx, c); err != nil {
+	if err := a.checkRevocation(ctx, c, use); err != nil {
 		return err
 	}
 	if err := a.deps.Projects.Current().Admit(c.Project); err != nil {

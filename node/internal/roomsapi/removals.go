@@ -14,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/sfu/directory"
 	"github.com/meridian-sfu/meridian/tenant/revocation"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 // This file makes a removal and a withdrawn permission hold against the tokens that the participant already has.
@@ -35,9 +36,14 @@ func cutoffAt(now, requestSigned time.Time, p *mesh.Participant) (c revocation.C
 	}
 	stayed := int64((max(now.Sub(p.JoinedAt), 0) + time.Second - 1) / time.Second)
 	switch {
-	case p.Token.Expiry != 0: // A later token with the same lifetime expires later by at least the stay.
-		c.Expiry, slowest = p.Token.Expiry+stayed+1, slowest-1
-	case p.Token.Start != 0 && p.Token.Start > p.JoinedAt.Unix():
+	case p.Token.Start == 0:
+		// Tokens without a start count as having the SDKs' default lifetime, unless this one has more: then a later one
+		// expires later by at least the stay.
+		c.Expiry = fastest + int64(token.DefaultTTL/time.Second) + 1
+		if p.Token.Expiry != 0 {
+			c.Expiry, slowest = max(c.Expiry, p.Token.Expiry+stayed+1), slowest-1
+		}
+	case p.Token.Start > p.JoinedAt.Unix():
 		fastest = max(fastest, p.Token.Start+stayed)
 	}
 	c.Start = fastest + 1
@@ -48,21 +54,16 @@ func cutoffAt(now, requestSigned time.Time, p *mesh.Participant) (c revocation.C
 // not found, who may be reloading. It returns when a new token would work.
 func (ra *Rooms) RemoveParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity) error {
 	now := time.Now()
-	looking, cancel := context.WithTimeout(ctx, lookupTimeout)
-	p, lookupErr := ra.GetParticipant(looking, room, id)
-	cancel()
-	absent := errors.Is(lookupErr, api.ErrNotFound)
+	p, lookupErr := ra.lookUp(ctx, room, id)
 	cutoff, passed := cutoffAt(now, api.RequestSigned(ctx), &p)
-	revoke := ra.deps.Revocations.Remove
-	if absent {
-		revoke = ra.deps.Revocations.RemoveAbsent
-	}
-	found, err := ra.expel(ctx, room, id, func(who mesh.Identity) error { return revoke(ctx, room, who, cutoff) })
+	found, err := ra.expel(ctx, room, &p, func(who mesh.Identity) error {
+		return ra.deps.Revocations.Remove(ctx, room, who, cutoff)
+	})
 	if err != nil {
 		return err
 	}
 	wait.For(ctx, time.Until(passed))
-	if absent && !found {
+	if errors.Is(lookupErr, api.ErrNotFound) && !found {
 		return lookupErr
 	}
 	return nil
@@ -73,23 +74,37 @@ func (ra *Rooms) RevokeTokens(ctx context.Context, room mesh.RoomName, id mesh.I
 	if before.Unix() == api.RevokeNothing {
 		return ra.disconnect(ctx, room, id)
 	}
-	_, err := ra.expel(ctx, room, id, func(who mesh.Identity) error {
+	p, _ := ra.lookUp(ctx, room, id) // Somebody who is absent has tokens too.
+	_, err := ra.expel(ctx, room, &p, func(who mesh.Identity) error {
 		return ra.deps.Revocations.Revoke(ctx, room, who, before)
 	})
 	return err
 }
 
+// lookUp returns a participant's record. With an error, that has only the identity.
+func (ra *Rooms) lookUp(ctx context.Context, room mesh.RoomName, id mesh.Identity) (mesh.Participant, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	p, err := ra.GetParticipant(ctx, room, id)
+	p.Identity = id
+	return p, err
+}
+
 // expel takes a user out of the room's call, so that the user gets no new token. Then it revokes the tokens of each of
-// the user's identities, disconnects them, and disables their stream keys. found is false if it has met neither a user
-// nor a participant.
+// the user's identities, disconnects them, and disables their stream keys. A guest could choose another identity, so
+// the room's tokens without one go too. found is false if it has met neither a user nor a participant.
 func (ra *Rooms) expel(
-	ctx context.Context, room mesh.RoomName, id mesh.Identity, revoke func(mesh.Identity) error,
+	ctx context.Context, room mesh.RoomName, p *mesh.Participant, revoke func(mesh.Identity) error,
 ) (found bool, err error) {
+	id := p.Identity
 	identities, undecided := ra.deps.Calls.Remove(ctx, room, id)
 	isUser := len(identities) > 0
 	identities = slices.Compact(slices.Sorted(slices.Values(append(identities, id))))
 	var revoking errgroup.Group // The disconnection must not wait for a quorum.
 	var disconnecting errgroup.Group
+	if p.Attributes[mesh.GuestAttribute] != "" {
+		revoking.Go(func() error { return revoke("") })
+	}
 	met := make([]bool, len(identities))
 	for i, who := range identities {
 		revoking.Go(func() error { return revoke(who) })
