@@ -215,7 +215,8 @@ log:
   format: text               # text or json
 
 audit:                       # a JSON line for each administrative action: who, what, when, from which address (docs/operations/audit.md)
-  file: ""                   # path; reopened after rotation; empty: data_dir/audit.log, and without users' names the node's log
+  file: ""                   # a copy of this node's lines; reopened after rotation; empty: the node's log, without users' names
+  keep: 0                    # lines in the database, such as 365d; 0: for ever
 
 projects:                    # several applications on one mesh (docs/operations/projects.md); the same on all nodes
   seal_key: ""               # seals their secrets: openssl rand -hex 32; empty: there is only the project "default"

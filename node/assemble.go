@@ -155,6 +155,7 @@ func (a *assembly) components() []component {
 		{"recordings", services.recordings.Run},
 		{"turn", media.turn.Run},
 		{"database", services.db.Run}, // It stops after its users.
+		{"audit store", services.auditStore.Run},
 		{"calls", services.calls.Run},
 		{"sessions", services.sessions.Run},
 		{"erasures", services.eraser.run},

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/internal/admission"
@@ -29,6 +30,7 @@ type callsParts struct {
 	directory  *directory.Directory
 	readiness  *status.Readiness
 	db         *db.DB
+	auditStore *audit.Store
 	webhooks   *webhook.Webhooks
 	recordings *recording.Service
 	sessions   *journal.Journal
@@ -62,7 +64,12 @@ func (c callsParts) depsOf(id mesh.Project) calls.Deps {
 		Webhooks:     bridge.NewCallWebhooks(c.webhooks, id, c.log),
 		WebhooksIdle: func() bool { return id == mesh.DefaultProject && !c.settings.hadWebhooks.Load() },
 		ClockBehind:  c.mesh.members.clockBehind,
-		EraseAudit:   func(ctx context.Context, user string) (int, error) { return c.audit.Erase(ctx, id, user) },
+		EraseAudit: func(ctx context.Context, user string) (int, error) {
+			return c.auditStore.Erase(ctx, audit.Person{Project: id, ID: user})
+		},
+		EraseStoredAudit: func(ctx context.Context, user string) (int, error) {
+			return c.auditStore.EraseStored(ctx, audit.Person{Project: id, ID: user})
+		},
 		EraseRecordings: func(ctx context.Context, user string) ([]string, error) {
 			return c.recordings.EraseIn(ctx, id, user)
 		},

@@ -58,10 +58,12 @@ type Config struct {
 	Digests map[string]string
 	// LogLevel is the level of the node's logger, which Node.Reload sets. May be nil.
 	LogLevel *slog.LevelVar
-	// Audit receives the audit log, one line per Write, from one goroutine (package internal/audit). Nil: no audit log.
+	// Audit gets a copy of this node's lines of the audit log, one per Write, from one goroutine. May be nil.
 	Audit io.Writer
 	// AuditFile is the path Audit writes to; the free space of its disk is watched. Empty: Audit is not a file.
 	AuditFile string
+	// AuditKeep is how long the database keeps a line of the audit log. Default 0: for ever.
+	AuditKeep time.Duration
 	// Version of the software, published to the other nodes.
 	Version string
 
@@ -259,6 +261,9 @@ func (c *Config) Validate() error {
 	}
 	if c.Ephemeral && c.Calls.DatabaseNode == c.ID {
 		bad("calls.database_node: this node has node.ephemeral, so the database would end with it: name a node that keeps its disk")
+	}
+	if c.AuditKeep != 0 && c.AuditKeep < time.Hour {
+		bad("audit.keep: must be at least 1h, or 0 for ever, not %s", c.AuditKeep)
 	}
 	if c.DataDir == "" {
 		bad("data_dir: say in which folder the node keeps its data")

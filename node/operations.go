@@ -96,7 +96,7 @@ func newDiagnostics(l layers, backups *backup.Scheduler) *status.Diagnostics {
 		MeshCertificates: m.certificates, Certificate: l.names.certificate, Wildcard: l.names.wildcard,
 		Geo: l.media.geo, Health: l.media.health, Ingresses: l.entry.ingresses, Backups: backups,
 		Calls: s.calls, Sessions: s.sessions, Timelines: s.timelineStorage, Recordings: s.recordings,
-		Webhooks: s.webhooks, Audit: l.audit, Proxies: l.proxies, Revoked: m.members.revoked,
+		Webhooks: s.webhooks, Audit: s.auditStore, Proxies: l.proxies, Revoked: m.members.revoked,
 		CheckDisks: l.cfg.CheckDisks, KeysStale: l.keyReloader.stale.Load, ConfigWarning: s.reloader.warning,
 	})
 }
@@ -132,9 +132,7 @@ func newAPI(l layers, own apiParts) (*api.API, error) {
 		ac.TokenPolicy = api.TokensOpen
 	}
 	gatherer, _ := l.reg.(prometheus.Gatherer)
-	activity := status.NewActivity(status.ActivityDeps{
-		Cluster: m.cluster, Audit: l.audit, Webhooks: s.webhooks, KeysUsed: l.keyUses.of,
-	})
+	activity := status.NewActivity(status.ActivityDeps{Cluster: m.cluster, Webhooks: s.webhooks, KeysUsed: l.keyUses.of})
 	return api.New(ac, api.Deps{
 		Gate: entry.gate, AllowIn: limits.NewRequests(cfg.Limits).AllowIn, Admit: media.quotas.AdmitRequest,
 		Keys: l.keys.current, AdminToken: l.settings.adminToken, Operators: newOperators(l),
@@ -149,7 +147,7 @@ func newAPI(l layers, own apiParts) (*api.API, error) {
 
 		Ready: s.readiness.Problems, Rollout: cfg.rollout, Warnings: l.warnings.PublicTexts, Gatherer: gatherer,
 		Status: own.reporter.Status, Mesh: own.reporter.MeshView, Usage: own.reporter.MeshUsage,
-		Audit: l.audit.Add, ReadAudit: activity.AuditLines, Examine: media.prober.examine, Backup: own.backups.Write,
+		Audit: l.audit.Add, ReadAudit: s.auditStore.Find, Examine: media.prober.examine, Backup: own.backups.Write,
 		Reload: s.reloader.reload, ChangeShared: s.shared.change,
 		Drain: &api.Drainer{
 			Start: own.drainer.Start, Stop: own.drainer.Cancel, Status: own.drainer.Status, Within: cfg.DrainDeadline,

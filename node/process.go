@@ -1,7 +1,6 @@
 package node
 
 import (
-	"io"
 	"log/slog"
 	"path/filepath"
 	"time"
@@ -62,10 +61,8 @@ func newProcess(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*proce
 	}
 	started, draining, meter := time.Now(), new(drain.State), new(load.Meter)
 	reachable := registerMetrics(&cfg, meter, draining, reg)
-	if cfg.Audit == nil {
-		cfg.Audit = io.Discard
-	}
-	auditLog, err := audit.New(cfg.ID, cfg.Audit, log, reg)
+	outbox := filepath.Join(cfg.DataDir, "audit-outbox")
+	auditLog, err := audit.New(audit.Config{Node: cfg.ID, Outbox: outbox, Copy: cfg.Audit}, log, reg)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -32,6 +33,7 @@ type serviceLayer struct {
 	readiness *status.Readiness
 
 	db         *db.DB
+	auditStore *audit.Store
 	sessions   *journal.Journal
 	meter      *meter.Meter
 	recordings *recording.Service
@@ -72,6 +74,8 @@ func newServiceLayer(p *process, m *meshLayer, media *mediaLayer, names *nameLay
 		Cluster: m.cluster, Raft: bridge.NewDatabaseRaft(m.raft), Joined: readiness.JoinedMesh,
 		ClockBehind: m.members.clockBehind,
 	}, p.log)
+	caughtUp := func() bool { return m.raft.CaughtUp() && m.cluster.Quorum() }
+	auditStore := audit.NewStore(p.audit, db.NewAuditLog(database, caughtUp), p.cfg.AuditKeep)
 	storage := bridge.NewTimelineStorage(p.cfg.Sessions, m.cluster, database)
 	sessions, err := newSessions(p, m, media.pins, database, storage)
 	if err != nil {
@@ -86,7 +90,7 @@ func newServiceLayer(p *process, m *meshLayer, media *mediaLayer, names *nameLay
 
 	callService, err := newCalls(callsParts{
 		process: p, mesh: m, directory: media.directory, readiness: readiness, db: database, webhooks: webhooks,
-		recordings: recordings, sessions: sessions, meter: usage,
+		recordings: recordings, sessions: sessions, meter: usage, auditStore: auditStore,
 	})
 	if err != nil {
 		return nil, err
@@ -119,7 +123,7 @@ func newServiceLayer(p *process, m *meshLayer, media *mediaLayer, names *nameLay
 	return &serviceLayer{
 		webhooks: webhooks, joins: joins, reloader: reloader, shared: shared, readiness: readiness,
 		db: database, sessions: sessions, meter: usage, recordings: recordings, calls: callService,
-		timelineStorage: storage, recordingBridge: recordingBridge, callBridge: callBridge,
+		timelineStorage: storage, recordingBridge: recordingBridge, callBridge: callBridge, auditStore: auditStore,
 		broadcasts: &api.Broadcasts{Service: broadcasts, Hosts: callService.IsHost, URLs: watched.URLs},
 		eraser:     &eraser{log: p.log, audit: p.audit, calls: callService, recordings: recordings, webhooks: webhooks},
 		timelines: bridge.NewTimelines(bridge.TimelinesDeps{

@@ -73,7 +73,6 @@ func TestGatheredAnswersNameTheNodeThatTheyLack(t *testing.T) {
 			"/v1/mesh":                     lacksC + `[^}]*"region":"eu-west"`,
 			"/v1/mesh?project=shop":        `\{"node":"c","problem":`,
 			"/v1/usage":                    lacksC,
-			"/v1/audit":                    lacksC,
 			"/v1/projects/shop":            lacksC,
 			"/v1/projects/shop/activity":   lacksC,
 			"/v1/projects/shop/recordings": lacksC,

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -15,15 +16,18 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 const (
-	maxWaiting         = 1024
-	maxUnauthenticated = 10 // lines per second from unauthenticated callers, who must not be able to fill the disk
-	maxValue           = 256
+	maxWaiting = 1024
+	maxValue   = 256
+	// Unauthenticated callers must not be able to fill the disk or the database.
+	maxUnauthenticated      = 10 // lines per second
+	maxUnauthenticatedDaily = 10_000
+
+	timeLayout = "2006-01-02T15:04:05.000000Z"
 )
 
 // Entry is one line of the audit log without the time and node, which Log adds.
@@ -75,38 +79,51 @@ type waiting struct {
 	at   time.Time
 	lost int // number of lost lines before this one
 	Entry
-	erasure *erasure // in place of a line
+	task func() // in place of a line
+}
+
+// Config says where a node's lines go.
+type Config struct {
+	Node   mesh.NodeID
+	Outbox string // directory of the lines that wait for a Store; created when needed
+	// Copy gets each line by one call of Write, on a single goroutine. If Write returns an error although it wrote
+	// everything, the error is only logged. It may be nil.
+	Copy io.Writer
 }
 
 // Log writes entries in order. A nil Log discards them.
 type Log struct {
-	node            mesh.NodeID
-	to              io.Writer
-	log             *slog.Logger
-	metrics         *metrics
-	queue           chan waiting
-	unauthenticated *ratelimit.Limiter // limits the lines of unauthenticated callers
+	cfg          Config
+	log          *slog.Logger
+	metrics      *metrics
+	queue        chan waiting
+	outbox       *outbox
+	destinations []*destination // the outbox first
 
-	recent  recent
-	backlog backlog
-	logged  logonce.Latest
-	missing int // used by Run only: number of lost lines not reported yet
+	unauthenticated, unauthenticatedDaily *ratelimit.Limiter
+
+	clock clock            // used by Run only
+	retry <-chan time.Time // used by Run only; set by a write that fails
 
 	mu   sync.Mutex
 	lost int // guarded by mu; lost lines since the last one accepted
 }
 
-// New creates the log of a node. Each line is written by one call of to.Write, on a single goroutine. If Write returns an error
-// although it wrote everything, the error is only logged.
-func New(node mesh.NodeID, to io.Writer, log *slog.Logger, reg prometheus.Registerer) (*Log, error) {
+// New creates the log of a node.
+func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Log, error) {
 	m, err := newMetrics(reg)
 	if err != nil {
 		return nil, fmt.Errorf("audit: metrics: %w", err)
 	}
-	return &Log{
-		node: node, to: to, log: log, metrics: m, queue: make(chan waiting, maxWaiting),
-		unauthenticated: ratelimit.New(ratelimit.Per(maxUnauthenticated, time.Second)),
-	}, nil
+	l := &Log{
+		cfg: cfg, log: log, metrics: m, queue: make(chan waiting, maxWaiting), outbox: newOutbox(cfg.Outbox),
+		unauthenticated:      ratelimit.New(ratelimit.Per(maxUnauthenticated, time.Second)),
+		unauthenticatedDaily: ratelimit.New(ratelimit.Per(maxUnauthenticatedDaily, 24*time.Hour)),
+	}
+	if l.destinations = []*destination{{to: l.outbox}}; cfg.Copy != nil {
+		l.destinations = append(l.destinations, &destination{to: cfg.Copy})
+	}
+	return l, nil
 }
 
 // Add queues an entry for writing. It never blocks.
@@ -117,7 +134,7 @@ func (l *Log) Add(e Entry) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if e.Actor == "" && !l.unauthenticated.Allow(1, now) {
+	if e.Actor == "" && (!l.unauthenticated.Allow(1, now) || !l.unauthenticatedDaily.Allow(1, now)) {
 		l.loseLocked(lostStranger)
 		return
 	}
@@ -136,18 +153,12 @@ func (l *Log) loseLocked(reason string) {
 
 // Run writes entries until ctx ends, and then the queued ones. It returns nil.
 func (l *Log) Run(ctx context.Context) error {
-	for _, name := range l.files() {
-		if err := l.recent.load(name); err != nil {
-			l.log.Warn("earlier lines of the audit log cannot be read, so the console lacks them", "err", err)
-		}
-	}
 	for {
 		select {
 		case w := <-l.queue:
 			l.next(w)
-		case <-l.backlog.retry:
-			l.flush()
-			l.tellMissing()
+		case <-l.retry:
+			l.flushAll()
 		case <-ctx.Done():
 			l.finish()
 			return nil
@@ -155,39 +166,89 @@ func (l *Log) Run(ctx context.Context) error {
 	}
 }
 
-// finish writes what is queued. What the destination still does not take goes to the node's own log.
+// finish writes what is queued. What a destination still does not take goes to the node's own log.
 func (l *Log) finish() {
 	for len(l.queue) > 0 {
 		l.next(<-l.queue)
 	}
 	l.mu.Lock()
-	l.missing += l.lost
+	lost := l.lost
 	l.lost = 0
 	l.mu.Unlock()
-	l.flush()
-	l.tellMissing()
-	l.abandonBacklog()
+	l.tellMissing(time.Now(), lost)
+	l.flushAll()
+	for _, d := range l.destinations {
+		l.abandon(d)
+	}
+	_, _ = l.outbox.segments() // It closes the file.
+}
+
+func (l *Log) flushAll() {
+	for _, d := range l.destinations {
+		l.flush(d)
+	}
+	l.tellMissing(time.Now(), 0)
 }
 
 func (l *Log) next(w waiting) {
-	if w.erasure != nil {
-		l.backlog.erase(w.erasure)
-		l.erase(w.erasure)
+	if w.task != nil {
+		w.task()
 		return
 	}
-	l.missing += w.lost
-	l.tellMissing()
-	if !l.write(w.at, w.Entry) {
+	l.tellMissing(w.at, w.lost)
+	line, lost := l.lineOf(l.clock.stamp(w.at), &w.Entry), false
+	for _, d := range l.destinations {
+		if !l.write(d, line) {
+			d.missing, lost = d.missing+1, true
+		}
+	}
+	if lost {
 		l.metrics.lost.WithLabelValues(lostWrite).Inc()
-		l.missing++
 	}
 }
 
-// tellMissing writes a line with the number of lost lines.
-func (l *Log) tellMissing() {
-	if l.missing > 0 && l.write(time.Now(), Entry{Actor: "node:" + string(l.node), Action: Lost, Change: fmt.Sprintf("lines=%d", l.missing), Outcome: OK}) {
-		l.missing = 0
+// tellMissing writes a line with the number of lines that each destination lacks, after all have lost some more.
+func (l *Log) tellMissing(at time.Time, more int) {
+	var stamp string
+	for _, d := range l.destinations {
+		if d.missing += more; d.missing == 0 {
+			continue
+		}
+		if stamp == "" {
+			stamp = l.clock.stamp(at)
+		}
+		e := Entry{Actor: "node:" + string(l.cfg.Node), Action: Lost, Change: fmt.Sprintf("lines=%d", d.missing), Outcome: OK}
+		if l.write(d, l.lineOf(stamp, &e)) {
+			d.missing = 0
+		}
 	}
+}
+
+// inTurn has Run call a function, behind the lines that wait. That may happen after an error too.
+func (l *Log) inTurn(ctx context.Context, f func()) error {
+	done := make(chan struct{})
+	select {
+	case l.queue <- waiting{task: func() { f(); close(done) }}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Problem says why lines wait in memory. It is empty if none does.
+func (l *Log) Problem() string {
+	for _, d := range l.destinations {
+		if err := d.failure.Load(); err != nil {
+			return fmt.Sprintf("the audit log cannot be written, and lines are lost once %d MiB wait in memory: %v",
+				maxBacklogBytes>>20, *err)
+		}
+	}
+	return ""
 }
 
 // Visible escapes characters in JSON lines that a terminal would interpret or hide. JSON itself escapes only the control characters
@@ -206,26 +267,39 @@ func Visible(b []byte) []byte {
 	return out
 }
 
-// write reports false if the line is lost, because too many wait for the destination.
-func (l *Log) write(at time.Time, e Entry) bool {
-	line := Line{
-		Time: at.UTC().Format("2006-01-02T15:04:05.000000Z07:00"), Msg: "audit", Node: l.node, Project: e.Project,
+// clock gives each line of a node a time of its own, so that no two have the same Position.
+type clock struct{ last time.Time }
+
+func (c *clock) stamp(at time.Time) string {
+	at = at.Truncate(time.Microsecond)
+	if !at.After(c.last) && c.last.Sub(at) < time.Second { // Beyond that the machine's clock was set back.
+		at = c.last.Add(time.Microsecond)
+	}
+	c.last = at
+	return TimeText(at)
+}
+
+// TimeText returns a time as lines have it. The texts sort as the times do.
+func TimeText(t time.Time) string { return t.UTC().Format(timeLayout) }
+
+// At returns the time of a line, or the zero time.
+func (l *Line) At() time.Time {
+	at, _ := time.Parse(time.RFC3339Nano, l.Time)
+	return at
+}
+
+func (l *Log) lineOf(stamp string, e *Entry) *Line {
+	return &Line{
+		Time: stamp, Msg: "audit", Node: l.cfg.Node, Project: e.Project,
 		Actor: short(e.Actor), Identity: short(e.Identity), Address: short(e.Address), Action: short(e.Action),
 		Object: short(e.Object), Change: short(e.Change), Outcome: short(e.Outcome), Request: short(e.Request), Values: e.Values,
 	}
-	if l.backlog.full(e.Actor == "") {
-		if e.Action != Lost { // That one is tried again.
-			l.copyToNodeLog(&line)
-		}
-		return false
-	}
-	l.copyToNodeLog(&line)
-	text := line.encode()
-	l.recent.add(line, len(text))
-	if l.backlog.add(text); l.backlog.retry == nil {
-		l.flush()
-	}
-	return true
+}
+
+// Decode reports false for a text that is no whole line of an audit log.
+func Decode(text []byte) (l Line, ok bool) {
+	ok = bytes.Contains(text, []byte(`"audit"`)) && json.Unmarshal(text, &l) == nil && l.Msg == "audit" && !l.At().IsZero()
+	return l, ok
 }
 
 func (l *Line) encode() []byte {

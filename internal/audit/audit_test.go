@@ -25,7 +25,8 @@ import (
 func newLog(t *testing.T, to io.Writer) (*Log, *bytes.Buffer) {
 	t.Helper()
 	var complaints bytes.Buffer
-	l, err := New("us-east-1", to, slog.New(slog.NewTextHandler(&complaints, nil)), prometheus.NewRegistry())
+	l, err := New(Config{Node: "us-east-1", Outbox: t.TempDir(), Copy: to},
+		slog.New(slog.NewTextHandler(&complaints, nil)), prometheus.NewRegistry())
 	require.NoError(t, err)
 	return l, &complaints
 }
@@ -168,4 +169,19 @@ func TestDocsNameEveryAction(t *testing.T) {
 		return true
 	})
 	require.Positive(t, actions)
+}
+
+func TestUnauthenticatedLimitOfADay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := newLog(t, nil)
+		accepted := 0
+		for range 2 * maxUnauthenticatedDaily {
+			if l.Add(Entry{Action: RoomDelete}); len(l.queue) > 0 {
+				<-l.queue
+				accepted++
+			}
+			time.Sleep(time.Second / maxUnauthenticated)
+		}
+		require.InEpsilon(t, maxUnauthenticatedDaily, accepted, 0.03)
+	})
 }

@@ -2,68 +2,82 @@ package audit
 
 import (
 	"bytes"
-	"fmt"
+	"io"
 	"sync/atomic"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/logonce"
 )
 
-// This file keeps the lines that the destination does not take, until it does.
+// This file keeps the lines that a destination does not take, until it does.
 
 const (
 	maxBacklogBytes = 8 << 20
 	retryInterval   = time.Second
 )
 
-// backlog holds encoded lines, oldest first. It belongs to Run, except for failure.
-type backlog struct {
-	lines   [][]byte
+// destination is a writer with the encoded lines that wait for it. It belongs to Run, except for failure.
+type destination struct {
+	to      io.Writer
+	lines   [][]byte // oldest first
 	bytes   int
-	retry   <-chan time.Time      // nil unless the latest write has failed
-	failure atomic.Pointer[error] // of that write
+	missing int // lost lines that it has not been told of
+	logged  logonce.Latest
+	failure atomic.Pointer[error] // nil unless the latest write has failed
 }
 
 // full reports whether a further line is lost. Unauthenticated callers can take only an eighth of the space.
-func (b *backlog) full(unauthenticated bool) bool {
-	return b.bytes >= maxBacklogBytes || unauthenticated && b.bytes >= maxBacklogBytes/8
+func (d *destination) full(unauthenticated bool) bool {
+	return d.bytes >= maxBacklogBytes || unauthenticated && d.bytes >= maxBacklogBytes/8
 }
 
-func (b *backlog) add(line []byte) {
-	b.lines, b.bytes = append(b.lines, line), b.bytes+len(line)
-}
-
-func (b *backlog) erase(e *erasure) {
-	for i, line := range b.lines {
-		if changed := edited(line, e.edit); changed != nil {
-			b.lines[i], b.bytes = changed, b.bytes-len(line)+len(changed)
+func (d *destination) erase(edit lineEdit) {
+	for i, line := range d.lines {
+		if changed := edited(line, edit); changed != nil {
+			d.lines[i], d.bytes = changed, d.bytes-len(line)+len(changed)
 		}
 	}
+}
+
+// write reports false if the line is lost, because too many wait for the destination.
+func (l *Log) write(d *destination, line *Line) bool {
+	if d.full(line.Actor == "") {
+		return false
+	}
+	if _, hides := d.to.(nodeLog); hides {
+		line = line.anonymous()
+	}
+	text := line.encode()
+	if d.lines, d.bytes = append(d.lines, text), d.bytes+len(text); d.failure.Load() == nil {
+		l.flush(d)
+	}
+	return true
 }
 
 // flush writes the backlog up to the first line that fails, and then plans the next attempt.
-func (l *Log) flush() {
-	b := &l.backlog
-	for len(b.lines) > 0 {
-		line := b.lines[0]
-		n, err := l.to.Write(line)
-		if l.logged.IsNew(err) {
+func (l *Log) flush(d *destination) {
+	for len(d.lines) > 0 {
+		line := d.lines[0]
+		n, err := d.to.Write(line)
+		if d.logged.IsNew(err) {
 			l.log.Error("the audit log could not be written", "err", err)
 		}
 		if n < len(line) {
-			b.retry = time.After(retryInterval)
-			b.failure.Store(&err)
+			l.retry = time.After(retryInterval)
+			d.failure.Store(&err)
 			return
 		}
-		l.metrics.lines.Inc()
-		b.lines[0], b.lines, b.bytes = nil, b.lines[1:], b.bytes-len(line)
+		if d == l.destinations[0] {
+			l.metrics.lines.Inc()
+		}
+		d.lines[0], d.lines, d.bytes = nil, d.lines[1:], d.bytes-len(line)
 	}
-	b.retry = nil
-	b.failure.Store(nil)
+	d.failure.Store(nil)
 }
 
-// abandonBacklog moves the backlog to the node's own log, without its people: no erasure reaches that.
-func (l *Log) abandonBacklog() {
-	b := &l.backlog
-	for _, line := range b.lines {
+// abandon moves the backlog to the node's own log, without its people: no erasure reaches that.
+func (l *Log) abandon(d *destination) {
+	for _, line := range d.lines {
 		l.metrics.lost.WithLabelValues(lostWrite).Inc()
 		line = edited(line, func(whole *Line) bool {
 			*whole = *whole.anonymous()
@@ -71,18 +85,9 @@ func (l *Log) abandonBacklog() {
 		})
 		l.log.Error("a line is missing in the audit log", "line", string(bytes.TrimSpace(line)))
 	}
-	if len(b.lines) > 0 && l.missing > 0 {
-		l.log.Error("further lines are missing in the audit log", "lines", l.missing)
+	if len(d.lines) > 0 && d.missing > 0 {
+		l.log.Error("further lines are missing in the audit log", "lines", d.missing)
 	}
-	b.lines, b.bytes, b.retry = nil, 0, nil
-}
-
-// Problem says why lines wait for the destination. It is empty if none does.
-func (l *Log) Problem() string {
-	err := l.backlog.failure.Load()
-	if err == nil {
-		return ""
-	}
-	return fmt.Sprintf("the audit log cannot be written, and lines are lost once %d MiB wait in memory: %v",
-		maxBacklogBytes>>20, *err)
+	d.lines, d.bytes = nil, 0
+	d.failure.Store(nil)
 }

@@ -46,7 +46,7 @@ func TestLongOutageIsBoundedAndTold(t *testing.T) {
 		for range more {
 			l.Add(Entry{Actor: "admin", Action: NodeDrain, Values: large})
 		}
-		_, err := l.Erase(ctx, mesh.DefaultProject, "bob")
+		_, err := l.Erase(ctx, Person{mesh.DefaultProject, "bob"})
 		require.NoError(t, err)
 		require.Contains(t, l.Problem(), "no space left")
 

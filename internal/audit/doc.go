@@ -7,22 +7,25 @@
 // Every line has all fields. Lines never contain secrets, tokens, metadata or messages: callers name what was changed, not its
 // contents.
 //
+//	Log.Add ─▶ queue ─┬─▶ outbox on disk ─▶ Store.Run ─▶ the mesh's database
+//	                  └─▶ audit.file, or without people the node's log
+//
 // Lines are JSON, whatever the format of the node's log. If too many are queued, the newest are dropped, so that nobody can
 // displace earlier lines by causing more.
 //
 // # Entry points
 //
-// [New], [Log.Run], [Log.Add], [Log.Erase], [Log.EraseEarlier], [Log.Recent]; [Destination], [DefaultDestination].
+// [New], [Log.Run], [Log.Add], [Log.EraseEarlier]; [Destination]. [NewStore], [Store.Run], [Store.Find], [Store.Erase].
 // Actions are the constants of this package; docs/operations/audit.md explains each (verified by a test).
 //
 // # Goroutines
 //
-// Run writes the lines. Add is safe for concurrent use and never blocks.
+// Log.Run writes the lines, and Store.Run sends them. Add is safe for concurrent use and never blocks.
 //
 // # Units and limits
 //
-// A value has at most 256 bytes. At most 1024 lines are queued; more are dropped, as are lines of unauthenticated callers beyond
-// ten a second. Dropped lines are counted and reported in a line of their own (audit.lost).
-// Up to 8 MiB of lines wait for a destination that fails, such as a full disk ([Log.Problem]).
-// The latest 4 MiB of lines are kept in memory, and after a start read from the end of the file.
+// A value has at most 256 bytes. At most 1024 lines are queued; more are dropped, as are lines of unauthenticated
+// callers beyond ten a second or 10,000 a day. Dropped lines are counted and reported in a line of their own
+// (audit.lost). Up to 8 MiB of lines wait for a destination that fails, such as a full disk. The outbox is bounded by
+// its disk.
 package audit

@@ -18,76 +18,66 @@ import (
 // lineEdit changes a line, and reports whether it has.
 type lineEdit func(*Line) bool
 
-// erasure asks Run to edit all lines.
-type erasure struct {
-	edit  lineEdit
-	lines int
-	err   error
-	done  chan struct{}
+// ErasedAt returns when a user was last erased, or the zero time.
+type ErasedAt func(p mesh.Project, user string) time.Time
+
+// Erase replaces a person in this node's files, and with them the address of their own requests. The lines stay, as the
+// record of what was done. It returns the number of lines changed in the outbox. Files that another program has
+// rotated are not changed.
+func (l *Log) Erase(ctx context.Context, who Person) (int, error) {
+	return l.editAll(ctx, func(line *Line) bool { return line.Project == who.Project && line.Erase(who.ID) })
 }
 
-// Erase replaces an identity of a project in the log's files and in its recent lines, and with it the address of its
-// own requests. The lines stay, as the record of what was done. It returns the number of lines changed in the files.
-// Files that another program has rotated are not changed.
-func (l *Log) Erase(ctx context.Context, project mesh.Project, identity string) (int, error) {
-	return l.editAll(ctx, func(line *Line) bool { return line.Project == project && line.erase(identity) })
-}
-
-// EraseEarlier is Erase for each user whom a line names before their erasure. erasedAt is zero for other users.
-func (l *Log) EraseEarlier(ctx context.Context, erasedAt func(p mesh.Project, user string) time.Time) error {
-	_, err := l.editAll(ctx, func(line *Line) (changed bool) {
-		at, _ := time.Parse(time.RFC3339Nano, line.Time) // A line without a time is earlier than any erasure.
-		for _, id := range line.names() {
-			if id != "" && at.Before(erasedAt(line.Project, id)) && line.erase(id) {
-				changed = true
-			}
-		}
-		return changed
-	})
+// EraseEarlier is Erase for each user whom a line names before their erasure.
+func (l *Log) EraseEarlier(ctx context.Context, erasedAt ErasedAt) error {
+	_, err := l.editAll(ctx, func(line *Line) bool { return line.EraseEarlier(erasedAt) })
 	return err
 }
 
-func (l *Log) editAll(ctx context.Context, edit lineEdit) (int, error) {
-	e := &erasure{edit: edit, done: make(chan struct{})}
-	select {
-	case l.queue <- waiting{erasure: e}: // behind the lines that wait
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
-	select {
-	case <-e.done:
-		return e.lines, e.err
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
-}
-
-func (l *Log) erase(e *erasure) {
-	defer close(e.done)
-	l.recent.erase(e.edit)
-	for _, name := range l.files() {
-		lines, err := eraseIn(name, e.edit)
-		e.lines, e.err = e.lines+lines, errors.Join(e.err, err)
-	}
-}
-
-// files returns the regular files that have the log's lines, the oldest first. A device or a pipe cannot be read back.
-func (l *Log) files() (names []string) {
-	f, ok := l.to.(*logFile)
-	if !ok || strings.HasPrefix(f.name, "/dev/std") {
-		return nil
-	}
-	all := []string{f.name}
-	if f.isOwn() {
-		all = []string{f.rotatedName(), f.name}
-	}
-	for _, name := range all {
-		info, err := os.Stat(name)
-		if err == nil && info.Mode().IsRegular() || err != nil && !errors.Is(err, fs.ErrNotExist) {
-			names = append(names, name)
+// EraseEarlier takes the users out of a line who were erased after its time, and reports whether it had any.
+func (l *Line) EraseEarlier(erasedAt ErasedAt) (changed bool) {
+	at := l.At()
+	for _, id := range l.names() {
+		if id != "" && at.Before(erasedAt(l.Project, id)) && l.Erase(id) {
+			changed = true
 		}
 	}
-	return names
+	return changed
+}
+
+func (l *Log) editAll(ctx context.Context, edit lineEdit) (lines int, _ error) {
+	var inFile error
+	if err := l.inTurn(ctx, func() {
+		for _, d := range l.destinations {
+			d.erase(edit)
+		}
+		if name := l.file(); name != "" {
+			_, inFile = eraseIn(name, edit)
+		}
+	}); err != nil {
+		return 0, err
+	}
+	inOutbox := l.outbox.turn.Do(ctx, func() error { // No line is on its way to the database meanwhile.
+		names, err := l.outbox.segments()
+		for _, name := range names {
+			changed, problem := eraseIn(name, edit)
+			lines, err = lines+changed, errors.Join(err, problem)
+		}
+		return err
+	})
+	return lines, errors.Join(inFile, inOutbox)
+}
+
+// file returns the name of audit.file, or "". A device or a pipe cannot be read back.
+func (l *Log) file() string {
+	f, ok := l.cfg.Copy.(*logFile)
+	if !ok || strings.HasPrefix(f.name, "/dev/std") {
+		return ""
+	}
+	if info, err := os.Stat(f.name); err == nil && !info.Mode().IsRegular() || errors.Is(err, fs.ErrNotExist) {
+		return ""
+	}
+	return f.name
 }
 
 // eraseIn replaces the file if a line changes. The next Write opens the new one.

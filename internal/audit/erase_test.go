@@ -20,7 +20,7 @@ func TestErase(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "audit.log")
 	to, err := Destination(name, nil)
 	require.NoError(t, err)
-	l, err := New("a", to, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	l, err := New(Config{Node: "a", Outbox: t.TempDir(), Copy: to}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -29,10 +29,10 @@ func TestErase(t *testing.T) {
 	l.Add(Entry{Actor: "key:app", Identity: "b/ob", Address: "203.0.113.9", Object: Room("r")})
 	l.Add(Entry{Actor: "key:app", Address: "203.0.113.1", Object: Source("r", "b/ob#1f", "TR_1")})
 	l.Add(Entry{Actor: "key:app", Object: Participant("r", "b/obby")})
-	lines, err := l.Erase(ctx, "shop", "b/ob")
+	lines, err := l.Erase(ctx, Person{"shop", "b/ob"})
 	require.NoError(t, err)
 	require.Zero(t, lines, "the user of another project has the same name")
-	lines, err = l.Erase(ctx, "", "b/ob")
+	lines, err = l.Erase(ctx, Person{"", "b/ob"})
 	require.NoError(t, err)
 	require.Equal(t, 2, lines)
 	l.Add(Entry{Actor: "user", Action: UserErase})
@@ -52,8 +52,8 @@ func TestEraseALongIdentity(t *testing.T) {
 	for _, identity := range []string{id, mesh.DevicePrefix(id) + "0123456789ab"} {
 		text, err := json.Marshal(map[string]string{"msg": "audit", "identity": identity, "object": Participant("r", identity)[:maxValue]})
 		require.NoError(t, err)
-		without := string(edited(text, func(l *Line) bool { return l.erase(id) }))
+		without := string(edited(text, func(l *Line) bool { return l.Erase(id) }))
 		require.Equal(t, 2, strings.Count(without, erased), without)
-		require.Nil(t, edited(text, func(l *Line) bool { return l.erase("y" + id[1:]) }))
+		require.Nil(t, edited(text, func(l *Line) bool { return l.Erase("y" + id[1:]) }))
 	}
 }

@@ -12,14 +12,15 @@ type logFile struct {
 	name string
 	file *os.File
 	torn bool // the file ends in the middle of a line
-
-	nodeLog io.Writer // set only by DefaultDestination
 }
 
-// Destination returns the destination of the audit log: the named file, or the node's log. The file may be rotated by other programs.
+// nodeLog belongs to journald or a collector, where no erasure reaches. So it gets each line without its people.
+type nodeLog struct{ io.Writer }
+
+// Destination returns a Config.Copy: the named file, which other programs may rotate, or else the node's log.
 func Destination(name string, log io.Writer) (io.Writer, error) {
 	if name == "" {
-		return log, nil
+		return nodeLog{log}, nil
 	}
 	f := &logFile{name: name}
 	if err := f.open(); err != nil {
@@ -60,13 +61,20 @@ func endsWithinLine(name string) bool {
 // returns an error along with the full length.
 func (f *logFile) Write(b []byte) (int, error) {
 	var stale error
-	if f.rotateIfFull(); f.moved() {
-		if err := f.open(); err != nil && f.file == nil {
-			return 0, err
-		} else if err != nil {
+	if f.moved() {
+		if err := f.open(); err != nil {
 			stale = fmt.Errorf("audit.file: still writing to the file that was rotated: %w", err)
 		}
 	}
+	n, err := f.append(b)
+	if err != nil {
+		return 0, fmt.Errorf("audit.file: %w", err)
+	}
+	return n, stale
+}
+
+// append writes a whole line or nothing.
+func (f *logFile) append(b []byte) (int, error) {
 	text := b
 	if f.torn {
 		text = append([]byte{'\n'}, b...)
@@ -76,10 +84,10 @@ func (f *logFile) Write(b []byte) (int, error) {
 		if n > 0 && !f.takeBack(n) {
 			f.torn = text[n-1] != '\n'
 		}
-		return 0, fmt.Errorf("audit.file: %w", err)
+		return 0, err
 	}
 	f.torn = false
-	return len(b), stale
+	return len(b), nil
 }
 
 // takeBack cuts off the last n bytes. That fails for a pipe, and for a file with the append-only attribute.

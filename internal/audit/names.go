@@ -30,9 +30,9 @@ func isRoomLike(parts []string) bool {
 
 func hasParticipant(parts []string) bool { return len(parts) > 3 && parts[2] == "participant" }
 
-// erase takes an identity out of a line, with the address of its own requests, and reports whether the line had it. A
+// Erase takes an identity out of a line, with the address of its own requests, and reports whether the line had it. A
 // user's devices have the identity with a suffix after "#".
-func (l *Line) erase(identity string) bool {
+func (l *Line) Erase(identity string) bool {
 	before, device, escaped := *l, mesh.DevicePrefix(identity), within.Replace(identity)
 	if l.Identity == identity || strings.HasPrefix(l.Identity, identity+"#") || strings.HasPrefix(l.Identity, device) {
 		l.Identity, l.Address = erased, ""
@@ -58,7 +58,7 @@ func (l *Line) erase(identity string) bool {
 	return *l != before
 }
 
-// names returns the IDs for which erase may change a line, except those of which it has only a part.
+// names returns the IDs for which Erase may change a line, except those of which it has only a part.
 func (l *Line) names() (ids []string) {
 	add := func(name string) {
 		ids = append(ids, name)
@@ -67,10 +67,6 @@ func (l *Line) names() (ids []string) {
 				ids = append(ids, name[:i])
 			}
 		}
-	}
-	unescaped := func(part string) string {
-		name, _ := url.PathUnescape(part) // A name that is cut within an escape is empty.
-		return name
 	}
 	add(l.Identity)
 	parts := strings.Split(l.Object, "/")
@@ -84,6 +80,48 @@ func (l *Line) names() (ids []string) {
 		ids = append(ids, unescaped(room))
 	}
 	return ids
+}
+
+func unescaped(part string) string {
+	name, _ := url.PathUnescape(part) // A name that is cut within an escape is empty.
+	return name
+}
+
+// CutKey stands for a name of which a line has too little for its NameKey.
+const CutKey = "#"
+
+// NameKey returns what an ID shares with each form of it that Erase finds: that of a device, or one in another case.
+func NameKey(id string) string {
+	const keyRunes = 32 // fewer than mesh.DevicePrefix leaves
+	id, _, _ = strings.Cut(id, "#")
+	key := []rune(strings.ToLower(strings.ToUpper(id)))
+	return "=" + string(key[:min(len(key), keyRunes)])
+}
+
+// NameKeys returns the keys of the four places where a line may name people, or "" for each that names nobody. Erase
+// changes a line only if one of them is the NameKey of the ID, or CutKey.
+func (l *Line) NameKeys() (keys [4]string) {
+	set := func(place int, name string, cut bool) {
+		switch {
+		case name == erased:
+		case cut:
+			keys[place] = CutKey
+		case name != "":
+			keys[place] = NameKey(name)
+		}
+	}
+	parts, cut := strings.Split(l.Object, "/"), isCut(l.Object)
+	set(0, l.Identity, false)
+	if isRoomLike(parts) || len(parts) == 2 && parts[0] == "user" {
+		set(1, unescaped(parts[1]), cut && len(parts) == 2)
+	}
+	if hasParticipant(parts) {
+		set(2, unescaped(parts[3]), cut && len(parts) == 4)
+	}
+	if room, ok := strings.CutPrefix(l.Change, movedTo+Room("")); ok {
+		set(3, unescaped(room), false)
+	}
+	return keys
 }
 
 // anonymous returns a line without its users and participants, and without the address of their own requests.

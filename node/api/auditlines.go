@@ -1,24 +1,15 @@
 package api
 
 import (
+	"errors"
 	"net/http"
-	"slices"
-	"strings"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// This file serves the latest lines of all nodes' audit logs.
-
-// auditPage is the answer of GET /v1/audit.
-type auditPage struct {
-	Lines   []audit.Line   `json:"lines"`          // newest first
-	Next    string         `json:"next,omitempty"` // the parameter before for the next page
-	Missing []mesh.Missing `json:"missing,omitempty"`
-}
-
+// readAudit serves GET /v1/audit.
 func (a *API) readAudit(c *consoleRequest) (any, error) {
 	params := c.URL.Query()
 	q := audit.Query{Search: params.Get("search"), Before: params.Get("before")}
@@ -36,11 +27,14 @@ func (a *API) readAudit(c *consoleRequest) (any, error) {
 		}
 		q.Project = &id
 	}
-	lines, missing := a.deps.ReadAudit(c.Context(), q)
-	slices.SortFunc(lines, func(a, b audit.Line) int { return strings.Compare(b.Position(), a.Position()) })
-	page := auditPage{Lines: orEmpty(lines), Missing: missing}
-	if len(lines) >= q.Limit {
-		page.Lines, page.Next = lines[:q.Limit], lines[q.Limit-1].Position()
+	page, err := a.deps.ReadAudit(c.Context(), q)
+	if errors.Is(err, audit.ErrNoTable) {
+		return nil, httpapi.New(http.StatusServiceUnavailable, err.Error(), "finish the upgrade: the nodes keep their lines")
+	} else if err != nil {
+		a.log.Warn("the audit log cannot be read", "err", err)
+		return nil, httpapi.New(http.StatusServiceUnavailable, "the database with the audit log does not answer",
+			"try again: the nodes keep their lines, and the node's log has the cause")
 	}
+	page.Lines = orEmpty(page.Lines)
 	return page, nil
 }

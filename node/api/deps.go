@@ -83,8 +83,8 @@ type Deps struct {
 	Sessions func(ctx context.Context, r *session.Request) (*session.Response, error)
 	// Audit logs a requested change. It must not block. Nil: no audit log.
 	Audit func(audit.Entry)
-	// ReadAudit asks every node for the latest lines of its audit log. Nil: /v1/audit is not served.
-	ReadAudit func(context.Context, audit.Query) ([]audit.Line, []mesh.Missing)
+	// ReadAudit searches the audit log, and fails if the database is away. Nil: /v1/audit is not served.
+	ReadAudit func(context.Context, audit.Query) (audit.Page, error)
 	// Activity asks every node what it has lately done for a project. Nil: that is not served.
 	Activity func(context.Context, mesh.Project) ([]Activity, []mesh.Missing)
 	// Broadcasts serves the links to watch rooms. Nil: there are none.

@@ -15,7 +15,7 @@
 //	POST /v1/config                changes the shared configuration         AdminToken, and the key that seals it
 //	GET  /v1/sessions /v1/sessions/{report,overview,ID}                     as /v1/projects, support, or Config.OpenStatus with TokensOpen
 //	*    /v1/projects …            projects, their keys and their rooms     AdminToken, the token of a project's administrators, or such a role
-//	*    /v1/operators /v1/audit   named operators, the audit logs          AdminToken or an administrator
+//	*    /v1/operators /v1/audit   named operators, the audit log           AdminToken or an administrator
 //	*    /v1/console/…             an operator's sign-in and devices        anyone; that operator
 //	GET  /metrics                  Prometheus                               Config.ServeMetrics
 //

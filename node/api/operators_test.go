@@ -86,8 +86,11 @@ func newConsoleAPI(t *testing.T) *consoleAPI {
 			return user, time.Now().Add(-map[string]time.Duration{"old": time.Hour}[age]), nil
 		},
 	}}
-	deps.ReadAudit = func(context.Context, audit.Query) ([]audit.Line, []mesh.Missing) {
-		return []audit.Line{{Time: "1", Node: "a"}, {Time: "3", Node: "a"}, {Time: "2", Node: "b"}}, []mesh.Missing{{Node: "c", Problem: "no answer in time"}}
+	deps.ReadAudit = func(_ context.Context, q audit.Query) (audit.Page, error) {
+		if q.Search == "away" {
+			return audit.Page{}, errors.New("no answer")
+		}
+		return audit.Page{Lines: []audit.Line{{Time: "3", Node: "a"}, {Time: "2", Node: "b"}}, Next: "2 b "}, nil
 	}
 	deps.Sessions = func(context.Context, *session.Request) (*session.Response, error) { return nil, session.ErrOff }
 	var err error
@@ -280,7 +283,7 @@ func TestEveryChangeOfOperatorsIsAudited(t *testing.T) {
 	}
 }
 
-func TestTheAuditLogsOfNodesAreMerged(t *testing.T) {
+func TestTheAuditLogIsReadInPages(t *testing.T) {
 	c := newConsoleAPI(t)
 	for range 2 {
 		page := c.want(http.StatusOK, c.admin, "GET /v1/audit?limit=2")
@@ -288,8 +291,8 @@ func TestTheAuditLogsOfNodesAreMerged(t *testing.T) {
 		require.NoError(t, json.Unmarshal(page["lines"], &lines))
 		require.Equal(t, []audit.Line{{Time: "3", Node: "a"}, {Time: "2", Node: "b"}}, lines)
 		require.Equal(t, lines[1].Position(), unquoted(page["next"]))
-		require.Contains(t, string(page["missing"]), `"node":"c"`)
 	}
 	require.Len(t, c.audited, 1, "the same reader is logged once")
 	c.want(http.StatusBadRequest, c.admin, "GET /v1/audit?limit=201")
+	c.want(http.StatusServiceUnavailable, c.admin, "GET /v1/audit?search=away")
 }

@@ -62,8 +62,8 @@ var dataFolder = map[string]treatment{
 	"public-address":      anew,                        // The machine may be another one.
 	"webhooks/signer":     anew,                        // Release 0.3 would refuse an archive with it.
 	"recorder/spool":      anew, "recorder/work": anew, // They belong to recordings that have not ended.
-	"recorder/copies": anew,                      // The nodes that list these recordings send them again.
-	"audit.log":       anew, "audit.log.1": anew, // As with audit.file, the operator collects the lines.
+	"recorder/copies": anew, // The nodes that list these recordings send them again.
+	"audit-outbox":    anew, // Its lines are about to reach the database.
 }
 
 // treatmentOf returns the treatment of the table's entry that a path is, or is in.

@@ -113,8 +113,10 @@ type Deps struct {
 	RoomKnown func(room string) bool
 	// Mute mutes the microphones of participants. Nil: rooms have none.
 	Mute func(ctx context.Context, room string, identities []string) error
-	// EraseAudit removes a user from this node's audit log, and returns the number of changed lines. Nil: there is none.
+	// EraseAudit removes a user from the audit log and this node's files of it, and counts the lines. May be nil.
 	EraseAudit func(ctx context.Context, user string) (int, error)
+	// EraseStoredAudit is the part of EraseAudit that is in the database, and that no tombstone makes up for. May be nil.
+	EraseStoredAudit func(ctx context.Context, user string) (int, error)
 	// EraseRecordings deletes a user's own media from this node's recordings, and returns those that still have the user. Nil: there are none.
 	EraseRecordings func(ctx context.Context, user string) ([]string, error)
 	// EraseWebhooks removes delivered events from this node's disk, and returns the number of waiting ones that name a user. Nil: there are none.

@@ -98,6 +98,12 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	slices.Sort(receipt.Recordings)
 	slices.Sort(receipt.Nodes)
 	slices.Sort(receipt.Unreached)
+	if s.deps.EraseStoredAudit != nil {
+		lines, err := s.deps.EraseStoredAudit(ctx, id)
+		if receipt.AuditLines += lines; err != nil {
+			return nil, errNoDatabase
+		}
+	}
 	found, err := s.db.do(ctx, &store.Request{Users: []string{id}, Erase: id})
 	if err != nil || found.Erased == nil {
 		return nil, errNoDatabase

@@ -82,8 +82,6 @@ describe('the mesh console', () => {
       await page.getByRole('region', { name }).getByText('ap-south-1 (down)').waitFor()
     }
     await page.screenshot({ path: `${folder}console-node-down-project.png`, fullPage: true })
-    await page.getByRole('link', { name: 'Audit log' }).click()
-    await page.getByRole('region', { name: 'Audit log' }).getByText('ap-south-1 (down)').waitFor()
     await page.context().close()
   })
 })

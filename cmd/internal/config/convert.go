@@ -133,6 +133,7 @@ func (f *File) NodeConfig() (node.Config, error) {
 	cfg.Projects = node.ProjectsConfig(f.Projects)
 	set(&cfg.Sessions.Store, f.Sessions.Store)
 	set((*Duration)(&cfg.Sessions.Keep), f.Sessions.Keep)
+	set((*Duration)(&cfg.AuditKeep), f.Audit.Keep)
 	cfg.Sessions.DatabaseRegion = mesh.Region(f.Sessions.DatabaseRegion)
 	set(&cfg.Trace.Sample, f.Trace.Sample)
 	return cfg, errors.Join(errs...)

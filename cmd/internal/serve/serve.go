@@ -68,9 +68,7 @@ LIVEKIT_ variables, and says at its start what became of each setting. With thos
 					_, _ = io.Copy(io.Discard, cmd.InOrStdin())
 				}()
 			}
-			if file.Audit.File == "" {
-				cfg.Audit = audit.DefaultDestination(cfg.DataDir, cmd.ErrOrStderr())
-			} else if cfg.Audit, err = audit.Destination(file.Audit.File, cmd.ErrOrStderr()); err != nil {
+			if cfg.Audit, err = audit.Destination(file.Audit.File, cmd.ErrOrStderr()); err != nil {
 				return cli.UsageError("%s: %w", name, config.Locate(err))
 			}
 			if err := obtainCertificate(ctx, cfg, log); err != nil {

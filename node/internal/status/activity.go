@@ -2,11 +2,9 @@ package status
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster"
-	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/services/webhook"
@@ -19,17 +17,14 @@ const activityTimeout = 2 * time.Second
 // ActivityDeps has what NewActivity builds on.
 type ActivityDeps struct {
 	Cluster  *cluster.Cluster
-	Audit    *audit.Log
 	Webhooks *webhook.Webhooks
 	KeysUsed func(selected func(key string) bool) map[string]time.Time
 }
 
-// Activity collects for the console what each node remembers: its audit log, the uses of API keys, and deliveries of
-// webhooks.
+// Activity collects for the console what each node remembers: the uses of API keys, and deliveries of webhooks.
 type Activity struct {
 	deps ActivityDeps
 
-	lines    *cluster.Method[audit.Query, []audit.Line]
 	projects *cluster.Method[mesh.Project, api.Activity]
 }
 
@@ -37,10 +32,6 @@ type Activity struct {
 func NewActivity(deps ActivityDeps) *Activity {
 	a := &Activity{deps: deps}
 	s := deps.Cluster.Service("activity", cluster.Limits{RequestBytes: 8 << 10, AnswerBytes: 2 << 20, Parallel: 32})
-	a.lines = cluster.NewMethod(s, "audit", activityTimeout,
-		func(_ context.Context, _ mesh.NodeID, q *audit.Query) (*[]audit.Line, error) {
-			return new(deps.Audit.Recent(*q)), nil
-		})
 	a.projects = cluster.NewMethod(s, "project", activityTimeout,
 		func(_ context.Context, _ mesh.NodeID, id *mesh.Project) (*api.Activity, error) {
 			return a.own(*id), nil
@@ -66,17 +57,8 @@ func (a *Activity) own(id mesh.Project) *api.Activity {
 
 // OfProject is api.Deps.Activity.
 func (a *Activity) OfProject(ctx context.Context, id mesh.Project) ([]api.Activity, []mesh.Missing) {
-	return answersOf(a.projects.Gather(ctx, &id))
-}
-
-// AuditLines is api.Deps.ReadAudit.
-func (a *Activity) AuditLines(ctx context.Context, q audit.Query) ([]audit.Line, []mesh.Missing) {
-	parts, missing := answersOf(a.lines.Gather(ctx, &q))
-	return slices.Concat(parts...), missing
-}
-
-func answersOf[A any](answered []cluster.Result[A], missing []mesh.Missing) ([]A, []mesh.Missing) {
-	answers := make([]A, len(answered))
+	answered, missing := a.projects.Gather(ctx, &id)
+	answers := make([]api.Activity, len(answered))
 	for i, r := range answered {
 		answers[i] = *r.Answer
 	}

@@ -44,7 +44,7 @@ type DiagnosticsDeps struct {
 	Ingresses  *ingress.Service
 	Recordings *recording.Service
 	Webhooks   *webhook.Webhooks
-	Audit      *audit.Log
+	Audit      *audit.Store
 	Finder     *publicaddr.Finder
 	Proxies    *warnings.Proxies
 	Regions    *edge.Regions
@@ -130,8 +130,8 @@ func (d *Diagnostics) Warnings(now time.Time) (list []warnings.Warning) {
 	for _, p := range d.deps.Webhooks.Problems(now) {
 		list = append(list, warnings.Warning{About: warnings.Webhooks, Text: p.Text, Urgent: p.Urgent})
 	}
-	if text := d.deps.Audit.Problem(); text != "" {
-		list = append(list, warnings.Warning{About: warnings.Audit, Text: text, Urgent: true})
+	if text, urgent := d.deps.Audit.Problem(); text != "" {
+		list = append(list, warnings.Warning{About: warnings.Audit, Text: text, Urgent: urgent})
 	}
 	if text := d.deps.Geo.Problem(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Geo, Text: text})

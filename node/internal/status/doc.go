@@ -3,7 +3,7 @@
 //   - [Readiness] decides whether the node can serve clients and applications.
 //   - [Reporter] describes the node and the mesh, for the status API and the console.
 //   - [Diagnostics] collects the warnings of all components.
-//   - [Activity] gathers the audit logs, the uses of API keys and the deliveries of webhooks.
+//   - [Activity] gathers the uses of API keys and the deliveries of webhooks.
 //   - [Sampler] takes the samples of the node's history, for the planner.
 //
 // It has no goroutines.

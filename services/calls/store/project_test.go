@@ -183,7 +183,7 @@ func TestDeletionLeavesNoRowAndTakesNoOther(t *testing.T) {
 		for table, columns := range tables {
 			switch {
 			case table == "session_blocks": // A block belongs to the project of its leg.
-			case strings.HasPrefix(table, "usage"): // It outlives its project.
+			case strings.HasPrefix(table, "usage"), table == "audit_lines": // They outlive their project.
 			default:
 				require.Contains(t, columns, "project", table)
 				require.Positive(t, d.rows(table+` WHERE project = 'a'`), table)

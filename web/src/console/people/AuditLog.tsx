@@ -1,12 +1,11 @@
-// The latest lines of all nodes' audit logs.
+// The mesh's audit log.
 import { useCallback, useState } from 'react'
 import { fetchJSON } from '../answer'
 import { timeText, visible } from '../format'
-import { Incomplete, Pending, useGated } from '../gate'
+import { Pending, useGated } from '../gate'
 import { Card } from '../projects/parts'
 import { go } from '../route'
 import { Table } from '../tables'
-import { missingText, type Missing } from './answers'
 import { textOf } from './parts'
 
 type Line = Record<'time' | 'node' | 'project' | 'actor' | 'identity' | 'address' | 'action' | 'object' | 'change' | 'outcome', string>
@@ -15,13 +14,13 @@ export function AuditLog({ search }: { search: string }) {
   const [pages, setPages] = useState([''])
   const before = pages.at(-1)!
   const answer = useGated(useCallback((token: string, signal: AbortSignal) => (
-    fetchJSON<{ lines: Line[]; next?: string; missing?: Missing[] }>(`v1/audit?${new URLSearchParams({ search, before, limit: '50' })}`, token, signal, fetch)
+    fetchJSON<{ lines: Line[]; next?: string }>(`v1/audit?${new URLSearchParams({ search, before, limit: '50' })}`, token, signal, fetch)
   ), [search, before]), Boolean)
-  const { lines, next, missing } = answer.value ?? {}
+  const { lines, next } = answer.value ?? {}
   const detail = (...texts: string[]) => <small className="console-id"><bdi>{visible(texts.filter(Boolean).join(' · '))}</bdi></small>
   return (
     <Card title="Audit log">
-      <p className="console-hint">The latest lines of each node, newest first. Older ones are in the nodes’ files.</p>
+      <p className="console-hint">The lines of all nodes, newest first.</p>
       <form
         className="edge-form audit-search" role="search"
         onSubmit={(e) => {
@@ -36,11 +35,11 @@ export function AuditLog({ search }: { search: string }) {
         </label>
         <button type="submit" className="button">Search</button>
       </form>
-      <Pending answer={answer} waiting="Asking the nodes…" />
-      {missing && <Incomplete hint={missingText(missing)} />}
+      <Pending answer={answer} waiting="Reading the log…" />
       {lines && (
         <Table
-          label="Audit log" empty={search ? 'No line matches.' : 'Nothing has been logged yet.'} head={['Time', 'Who', 'Action', 'Object', 'Outcome']}
+          label="Audit log" empty={search ? `No line matches${next ? ' so far' : ''}.` : 'Nothing has been logged yet.'}
+          head={['Time', 'Who', 'Action', 'Object', 'Outcome']}
           rows={lines.map((l, i) => ({
             key: `${l.time} ${l.node} ${i}`,
             cells: [

@@ -1,0 +1,222 @@
+package audit
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
+)
+
+// This file takes the lines from the outbox to the database.
+
+const (
+	linesPerRequest = 1000
+	sendPause       = 100 * time.Millisecond // gathers the lines of a busy node
+	lastSendTimeout = time.Second            // at the node's stop, and before a read
+	sendRetry       = 2 * time.Second
+	expireInterval  = time.Hour
+	warnAfter       = 10 * time.Minute
+)
+
+// Database has the audit log of the whole mesh. Each request may be repeated.
+type Database interface {
+	// Exists reports whether the mesh has a database. Lines wait until it has, or somebody reads them.
+	Exists() bool
+	// Do returns ErrNoTable, wrapped, if the database is kept by a release that has no audit log there.
+	Do(context.Context, *Request) (*Response, error)
+}
+
+// ErrNoTable means that the database has no lines yet.
+var ErrNoTable = errors.New("the database is on a node of release 0.4, and takes the audit log after its upgrade")
+
+// Request asks a Database for one of its fields. It is JSON between nodes.
+type Request struct {
+	Write  []Line        `json:"write,omitempty"` // A line whose Position is taken changes nothing.
+	Erase  *Person       `json:"erase,omitempty"` // → Erased
+	Find   *Query        `json:"find,omitempty"`  // → Page
+	Expire time.Duration `json:"expire_ns,omitempty"`
+}
+
+// Person is a user or an identity.
+type Person struct {
+	Project mesh.Project `json:"project"`
+	ID      string       `json:"id"`
+}
+
+// Response is the result of a Request.
+type Response struct {
+	Page   Page `json:"page,omitzero"`
+	Erased int  `json:"erased,omitempty"` // number of changed lines
+}
+
+// Store is a node's access to the audit log in the database. It is safe for concurrent use.
+type Store struct {
+	log     *Log
+	db      Database
+	keep    time.Duration
+	failure atomic.Pointer[failure]
+}
+
+type failure struct {
+	since time.Time
+	err   error
+}
+
+// NewStore connects a log that has an outbox to the database, which keeps lines for so long; 0 is for ever.
+func NewStore(l *Log, db Database, keep time.Duration) *Store {
+	return &Store{log: l, db: db, keep: keep}
+}
+
+// Run sends the lines until ctx ends. It returns nil.
+func (s *Store) Run(ctx context.Context) error {
+	var (
+		box                = s.log.outbox
+		imported           bool
+		importAt, expireAt time.Time
+	)
+	for ctx.Err() == nil {
+		var inFile, inDatabase error
+		if !imported && !time.Now().Before(importAt) {
+			inFile = box.turn.Do(ctx, func() error { return s.log.importFile(ctx) })
+			if imported, importAt = inFile == nil, time.Now().Add(time.Minute); !imported && ctx.Err() == nil {
+				s.log.log.Warn("the lines of audit.file are not copied to the database yet", "err", inFile)
+			}
+		}
+		exists := s.db.Exists()
+		if exists {
+			inDatabase = s.send(ctx)
+		}
+		if s.note(inDatabase); !exists || inDatabase != nil {
+			box.sync()
+			wait.For(ctx, sendRetry)
+			continue
+		}
+		if s.keep > 0 && !time.Now().Before(expireAt) {
+			expireAt = time.Now().Add(expireInterval)
+			_, _ = s.db.Do(ctx, &Request{Expire: s.keep}) // What it leaves goes the next time.
+		}
+		wait.For(ctx, sendPause)
+		wait.ForWake(ctx, time.Minute, box.grown)
+	}
+	if s.failure.Load() == nil && s.db.Exists() {
+		s.catchUp(context.WithoutCancel(ctx))
+	}
+	if box.sync(); imported {
+		_ = s.log.markImported(time.Now()) // Otherwise the next start sends some lines again.
+	}
+	return nil
+}
+
+func (s *Store) note(err error) {
+	switch last := s.failure.Load(); {
+	case err == nil:
+		s.failure.Store(nil)
+	case last == nil:
+		s.failure.Store(&failure{time.Now(), err})
+	default:
+		s.failure.Store(&failure{last.since, err})
+	}
+}
+
+// send stores the segments that the outbox has now.
+func (s *Store) send(ctx context.Context) error {
+	box := s.log.outbox
+	newest := box.newest()
+	for more := true; more; {
+		if err := box.turn.Do(ctx, func() error {
+			name, err := box.oldest()
+			if more = name != ""; !more {
+				return err
+			}
+			if err := s.sendSegment(ctx, name); err != nil {
+				return err
+			}
+			more = name < newest
+			return box.removeOldest()
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Store) sendSegment(ctx context.Context, name string) error {
+	segment, err := os.ReadFile(name) // #nosec G304 -- in the outbox
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	var lines []Line
+	flush := func() (err error) {
+		if len(lines) > 0 {
+			_, err = s.db.Do(ctx, &Request{Write: lines})
+		}
+		lines = nil
+		return err
+	}
+	for text := range bytes.Lines(segment) {
+		if line, ok := Decode(text); ok { // A power failure may have torn one.
+			lines = append(lines, line)
+		}
+		if len(lines) == linesPerRequest {
+			if err := flush(); err != nil {
+				return err
+			}
+		}
+	}
+	return flush()
+}
+
+// catchUp sends what has been added to the log, if that is quick.
+func (s *Store) catchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, lastSendTimeout)
+	defer cancel()
+	if s.log.inTurn(ctx, func() {}) == nil {
+		_ = s.send(ctx) // Run repeats it.
+	}
+}
+
+// Find returns the lines of all nodes that a query selects. It fails if the database is away.
+func (s *Store) Find(ctx context.Context, q Query) (Page, error) {
+	s.catchUp(ctx)
+	a, err := s.db.Do(ctx, &Request{Find: &q})
+	if err != nil {
+		return Page{}, err
+	}
+	return a.Page, nil
+}
+
+// Erase is Log.Erase, and then EraseStored. It returns the number of changed lines.
+func (s *Store) Erase(ctx context.Context, who Person) (int, error) {
+	waiting, inFiles := s.log.Erase(ctx, who)
+	stored, inDatabase := s.EraseStored(ctx, who)
+	return waiting + stored, errors.Join(inFiles, inDatabase)
+}
+
+// EraseStored takes a person out of the lines in the database, and returns their number.
+func (s *Store) EraseStored(ctx context.Context, who Person) (int, error) {
+	a, err := s.db.Do(ctx, &Request{Erase: &who})
+	if errors.Is(err, ErrNoTable) {
+		return 0, nil
+	} else if err != nil {
+		return 0, err
+	}
+	return a.Erased, nil
+}
+
+// Problem says why lines wait, or is empty. It is urgent if they are in memory only.
+func (s *Store) Problem() (text string, urgent bool) {
+	if text := s.log.Problem(); text != "" {
+		return text, true
+	}
+	if f := s.failure.Load(); f != nil && time.Since(f.since) >= warnAfter {
+		return fmt.Sprintf("lines of the audit log wait for the database, and only this node has them: %v", f.err), false
+	}
+	return "", false
+}
