@@ -103,7 +103,7 @@ webhooks: []
 
 calls:                       # ringing, presence and history (docs/apps/calls.md); the same on all nodes
   database: ""               # postgres://user:password@host:5432/meridian; empty: an SQLite file in data_dir of one node
-  database_node: ""          # the node with that file; empty: the mesh chooses one when it first needs it, and remembers it
+  database_node: ""          # keeps all copies of SQLite in that node's region; empty: any regions
   ring_for: 45s
   rings_per_minute: 120      # users that one user may ring
   direct: true               # two users who allow it may send media to each other without the mesh, and then learn each other's addresses

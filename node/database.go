@@ -21,7 +21,7 @@ func (c *Config) NewCallsDatabase(ctx context.Context) error {
 	if c.Calls.Database == "" && disk.ForeignToRoot(c.DataDir) {
 		return fmt.Errorf("the node could not read a file of root: run this as the owner of %s, for example with 'runuser -u meridian --'", c.DataDir)
 	}
-	return db.Create(ctx, c.database(), c.ID)
+	return db.Create(ctx, c.database())
 }
 
 func (c *Config) validateSessions() error {

@@ -95,7 +95,7 @@ func newDiagnostics(l layers, backups *backup.Scheduler) *status.Diagnostics {
 		Gossip: m.gossip, Raft: m.raft, Registry: m.registry, Finder: m.address.finder, Regions: m.regions,
 		MeshCertificates: m.certificates, Certificate: l.names.certificate, Wildcard: l.names.wildcard,
 		Geo: l.media.geo, Health: l.media.health, Ingresses: l.entry.ingresses, Backups: backups,
-		Calls: s.calls, Sessions: s.sessions, Timelines: s.timelineStorage, Recordings: s.recordings,
+		DB: s.db, Calls: s.calls, Sessions: s.sessions, Timelines: s.timelineStorage, Recordings: s.recordings,
 		Webhooks: s.webhooks, Audit: s.auditStore, Proxies: l.proxies, Revoked: m.members.revoked,
 		CheckDisks: l.cfg.CheckDisks, KeysStale: l.keyReloader.stale.Load, ConfigWarning: s.reloader.warning,
 	})

@@ -2,9 +2,11 @@ package node
 
 import (
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/trace"
@@ -72,7 +74,10 @@ func newServiceLayer(p *process, m *meshLayer, media *mediaLayer, names *nameLay
 	}))
 	database := db.New(p.cfg.database(), db.Deps{
 		Cluster: m.cluster, Raft: bridge.NewDatabaseRaft(m.raft), Joined: readiness.JoinedMesh,
-		ClockBehind: m.members.clockBehind,
+		ClockBehind: m.members.clockBehind, Dismissed: m.members.revoked,
+		Absent: func(id mesh.NodeID) bool {
+			return slices.ContainsFunc(m.gossip.Absent(), func(p gossip.Peer) bool { return p.Node == id })
+		},
 	}, p.log)
 	caughtUp := func() bool { return m.raft.CaughtUp() && m.cluster.Quorum() }
 	auditStore := audit.NewStore(p.audit, db.NewAuditLog(database, caughtUp), p.cfg.AuditKeep)

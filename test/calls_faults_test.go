@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/cluster/pki"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
@@ -24,9 +25,13 @@ func (n *testNode) userGets(t *testing.T, status int, user, method, path, body s
 	require.Equal(t, status, got, text)
 }
 
-// stoppedMeshWithABlock returns three nodes that were killed after Carol had blocked Bob. The first has the SQLite file.
-func stoppedMeshWithABlock(t *testing.T) []node.Config {
+// stoppedMeshWithABlock returns three nodes that were killed after Carol had blocked Bob.
+func stoppedMeshWithABlock(t *testing.T, databaseNode mesh.NodeID) []node.Config {
 	configs := machines(t, "a", "b", "c")
+	for i := range configs {
+		configs[i].Calls.DatabaseNode = databaseNode
+	}
+	configs[0].Region = "us-east"
 	a, b, c := runReady(t, configs[0]), runReady(t, configs[1]), runReady(t, configs[2])
 	requireOneMesh(t, 3, a, b, c)
 	c.userGets(t, 200, "carol", "PUT", "/v1/users/me", `{"blocked":["bob"]}`)
@@ -38,7 +43,7 @@ func stoppedMeshWithABlock(t *testing.T) []node.Config {
 func TestBlockHoldsAfterARestartWithoutTheDatabase(t *testing.T) {
 	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
-		configs := stoppedMeshWithABlock(t)
+		configs := stoppedMeshWithABlock(t, "a")
 		b, c := runNode(t, configs[1]), runReady(t, configs[2])
 		caughtUp := func() bool { return b.Parts().Raft.CaughtUp() && c.Parts().Raft.CaughtUp() }
 		require.Eventually(t, caughtUp, patience(t), 100*time.Millisecond)
@@ -53,38 +58,59 @@ func TestBlockHoldsAfterARestartWithoutTheDatabase(t *testing.T) {
 	})
 }
 
-func TestDatabaseIsMissingAfterItsNodeFoundedAGroupAlone(t *testing.T) {
+func TestDatabaseOutlastsAFounderThatBeginsAnotherAlone(t *testing.T) {
 	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
-		configs := stoppedMeshWithABlock(t)
+		configs := stoppedMeshWithABlock(t, "")
 		require.NoError(t, os.RemoveAll(configs[0].DataDir))
 		a := runReady(t, configs[0])
 		a.userGets(t, 200, "carol", "PUT", "/v1/users/me", "")
 		nodes := []*testNode{a, runNode(t, configs[1]), runNode(t, configs[2])}
 		requireOneMesh(t, 3, nodes...)
 		for _, n := range nodes {
-			n.userGets(t, 503, "carol", "GET", "/v1/users/me", "")
-			n.userGets(t, 404, "bob", "POST", "/v1/calls", `{"to":["carol"]}`)
+			n.awaitCarolsBlock(t)
 		}
-		require.Contains(t, a.log.String(), "the calls database is missing")
-		require.NoError(t, configs[0].NewCallsDatabase(t.Context()))
-		nodes[1].userGets(t, 200, "carol", "PUT", "/v1/users/me", `{"blocked":["bob"]}`)
+		require.Contains(t, a.log.String(), "-unrelated.db")
+	})
+}
+
+func (n *testNode) awaitCarolsBlock(t *testing.T) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		_, text := n.ask(t, userToken(t, "carol"), "GET", "/v1/users/me", "")
+		return strings.Contains(text, `"blocked":["bob"]`)
+	}, patience(t), time.Second)
+	n.userGets(t, 404, "bob", "POST", "/v1/calls", `{"to":["carol"]}`)
+}
+
+// survivorOf starts the third node, after the others are revoked.
+func survivorOf(t *testing.T, configs []node.Config) *testNode {
+	cfg := configs[2]
+	ca, err := meshnet.LoadCA(cfg.Mesh.CAFile, filepath.Join(filepath.Dir(cfg.Mesh.CAFile), "ca.key"))
+	require.NoError(t, err)
+	list, err := pki.Revoke(ca, "", pki.Revocation{Node: "a"}, time.Now())
+	require.NoError(t, err)
+	list, err = pki.Revoke(ca, list, pki.Revocation{Node: "b"}, time.Now())
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(cfg.PKI().RevokedFile, []byte(list), 0o600))
+	cfg.Mesh.Bootstrap, cfg.Mesh.Seeds = true, nil // as the runbook says of a node that is left alone
+	return runReady(t, cfg)
+}
+
+func TestDatabaseGoesOnWhenTwoOfThreeNodesAreRevoked(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		c := survivorOf(t, stoppedMeshWithABlock(t, ""))
+		c.awaitCarolsBlock(t)
+		c.userGets(t, 200, "carol", "PUT", "/v1/users/me", `{"blocked":["eve"]}`)
 	})
 }
 
 func TestStatusNamesTheWayOutOfARevokedDatabaseNode(t *testing.T) {
 	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
-		cfg := stoppedMeshWithABlock(t)[2]
-		ca, err := meshnet.LoadCA(cfg.Mesh.CAFile, filepath.Join(filepath.Dir(cfg.Mesh.CAFile), "ca.key"))
-		require.NoError(t, err)
-		list, err := pki.Revoke(ca, "", pki.Revocation{Node: "a"}, time.Now())
-		require.NoError(t, err)
-		list, err = pki.Revoke(ca, list, pki.Revocation{Node: "b"}, time.Now())
-		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(cfg.PKI().RevokedFile, []byte(list), 0o600))
-		cfg.Mesh.Bootstrap, cfg.Mesh.Seeds = true, nil // as the runbook says of a node that is left alone
-		c := runReady(t, cfg)
+		c := survivorOf(t, stoppedMeshWithABlock(t, "a"))
+		cfg := c.cfg
 		warns := func(text string) func() bool {
 			return func() bool { return strings.Contains(strings.Join(c.status(t).Warnings, "\n"), text) }
 		}

@@ -273,18 +273,22 @@ func (h *heldCalls) finish(t *testing.T) {
 	}
 }
 
+func (p *phones) requireStored(t *testing.T) {
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		var sum struct{ Calls int }
+		_, err := request(t.Context(), "GET", p.mesh.pick(0).url+"/v1/statistics", testAdminToken, "", &sum)
+		require.NoError(c, err)
+		require.Equal(c, len(p.calls), sum.Calls, "calls in the database")
+	}, patience(t), 200*time.Millisecond)
+}
+
 // finish stops ringing. Every call is in the history with its outcome, and the backend has the events of those that began on an upgraded node.
 func (p *phones) finish(t *testing.T, hooks *hookLog) {
 	for _, r := range p.ringers {
 		r.stop()
 	}
 	stored := p.calls
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		var sum struct{ Calls int }
-		_, err := request(t.Context(), "GET", p.mesh.pick(0).url+"/v1/statistics", testAdminToken, "", &sum)
-		require.NoError(c, err)
-		require.Equal(c, len(stored), sum.Calls, "calls in the database")
-	}, patience(t), 200*time.Millisecond)
+	p.requireStored(t)
 	announced := 0
 	for _, c := range stored {
 		var now placedCall

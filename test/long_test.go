@@ -73,6 +73,11 @@ func TestUpgradeUnderRunningCalls(t *testing.T) {
 	meeting.finishRecording(t, recording)
 	meeting.finish(t)
 	hooks.awaitOrder(t, recording, "egress_started", "egress_ended")
+
+	t.Log("the database's leader is lost with its disk")
+	host := m.awaitDatabase(t)
+	host.lose(t)
+	phones.requireStored(t)
 }
 
 // meeting is a room with people on all nodes.

@@ -23,7 +23,7 @@ func TestUsageAgreesWithTheLoadGenerator(t *testing.T) {
 	const length = 80 * time.Second
 	t.Setenv("MERIDIAN_PROJECTS_SEAL_KEY", strings.Repeat("seal", 8))
 	m := startProcesses(t, testneed.Meridian(t), newHookLog(t).url, "ap-south", "eu-west", "us-east")
-	victim := m.nodes[2] // The first by name keeps the database.
+	victim := m.nodes[2]
 	projects := []struct {
 		id, media string
 		result    load.Result

@@ -64,15 +64,3 @@ func TestUsageOutlastsAKilledNode(t *testing.T) {
 		require.Zero(t, rows["us-east"].BytesIn)
 	})
 }
-
-func TestUsageMakesNoDatabase(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		n := startMesh(t, "eu-west")[0]
-		join(t, n, "standup", "alice", personOptions{silent: true})
-		time.Sleep(15 * time.Second)
-		require.Contains(t, n.asOperator(t, http.MethodGet, "/metrics", ""), `meridian_project_participants{project="default"} 1`)
-		for _, name := range []string{"meter.json", "calls/calls.db", "calls/keeper.json"} {
-			require.NoFileExists(t, filepath.Join(n.cfg.DataDir, name))
-		}
-	})
-}

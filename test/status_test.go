@@ -17,6 +17,7 @@ func TestStatusNamesDriftAndMissingNodes(t *testing.T) {
 		for i := range configs {
 			configs[i].Calls.DatabaseNode = "c"
 		}
+		configs[2].Region = "us-east"
 		configs[0].ReadKeys = func() (token.Keys, error) { return token.Keys{testKey: testSecret + "2"}, nil }
 		a, b, c := runReady(t, configs[0]), runReady(t, configs[1]), runReady(t, configs[2])
 		requireOneMesh(t, 3, a, b, c)
@@ -27,14 +28,17 @@ func TestStatusNamesDriftAndMissingNodes(t *testing.T) {
 		require.Equal(t, []api.Drift{{Key: "keys", Groups: [][]mesh.NodeID{{"b", "c"}, {"a"}}}}, m.Drift)
 		_, text := b.page(t, "/v1/mesh")
 		require.NotContains(t, text, "seal_key", "digests stay among the nodes")
+		only := api.NodeDuties{Node: "c", Database: true, Holds: "the only copy of the calls database"}
 		require.Equal(t, &api.Redundancy{
-			FailureTolerance: 1, Missing: []api.NodeDuties{}, SinglePointsOfFailure: []api.NodeDuties{{Node: "c", Database: true}},
+			FailureTolerance: 1, Missing: []api.NodeDuties{}, SinglePointsOfFailure: []api.NodeDuties{only},
 		}, b.status(t).Redundancy)
+		require.Equal(t, []api.NodeDuties{only}, m.SinglePointsOfFailure)
 
 		kill(t, c)
 		var r *api.Redundancy
 		require.Eventually(t, func() bool { r = b.status(t).Redundancy; return len(r.Missing) > 0 }, time.Minute, time.Second)
-		require.Equal(t, []api.NodeDuties{{Node: "c", LastSeen: r.Missing[0].LastSeen, Database: true}}, r.Missing)
+		only.LastSeen = r.Missing[0].LastSeen
+		require.Equal(t, []api.NodeDuties{only}, r.Missing)
 		require.WithinDuration(t, time.Now(), r.Missing[0].LastSeen, 10*time.Second)
 		require.Zero(t, r.FailureTolerance)
 	})

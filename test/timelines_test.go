@@ -39,8 +39,9 @@ func (n *testNode) storedTimelines(t *testing.T, room string) map[mesh.Identity]
 func TestTimelinesOutlastAnAbsentKeeperButNoErasure(t *testing.T) {
 	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
-		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
-		us, eu, keeper := nodes[0], nodes[1], nodes[2] // The keeper is the first by name.
+		confine := func(c *node.Config) { c.Calls.DatabaseNode = "ap-south" }
+		nodes := startMeshWith(t, confine, "us-east", "eu-west", "ap-south")
+		us, eu, keeper := nodes[0], nodes[1], nodes[2]
 		alice, bob := join(t, us, "standup", "alice", personOptions{}), join(t, eu, "standup", "bob", personOptions{silent: true})
 		carol := join(t, eu, "standup", "carol", personOptions{silent: true})
 		carol.gets(t, alice)

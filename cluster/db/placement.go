@@ -14,45 +14,85 @@ import (
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
-// This file keeps the placement of the database, which is a record in Raft. As with projects, each node has a copy on disk, and puts back what Raft
-// lacks: after an upgrade, a restore, or when its group has given way to another.
+// This file keeps the placement of the database, which is a record in the group that owns rooms. Each node puts back
+// what that lacks: after an upgrade, a restore, or when the group has given way to another.
 
 const (
 	placementKey = "database"
 
-	hostFile        = "keeper.json"
-	interimHostFile = "interim.json"
-	hadFile         = "had-database"
+	hostFile = "keeper.json"
+	hadFile  = "had-database"
 )
 
-// Placement says where the database is, and which one is the mesh's.
+// Placement says which database is the mesh's, and where it is. Release 0.4 reads and writes the same JSON.
 type Placement struct {
-	Host       host   `json:"keeper,omitzero"`       // of the SQLite file; its Since identifies the database
-	Adopted    uint32 `json:"adopted,omitzero"`      // when a file of an operator last replaced it, in Unix seconds; 0 if never
-	Checkpoint int32  `json:"checkpoint,omitzero"`   // the SQLite file has at least this one; wraps around; 0 if unknown
-	Interim    host   `json:"interim,omitzero"`      // of the timelines, until the mesh has a database
-	Had        bool   `json:"had_database,omitzero"` // the mesh has had a database, in either engine
+	generation
+	Seats seats `json:"seats,omitzero"`
+	Had   bool  `json:"had_database,omitzero"` // the mesh has had a database, in either engine
+
+	Checkpoint int32 `json:"checkpoint,omitzero"` // see upgrade.go
+	Interim    host  `json:"interim,omitzero"`    // likewise
 }
 
-// host is a node with an SQLite file. The zero value is none.
+// generation identifies an embedded database. Each of its files has it as its label.
+type generation struct {
+	Host    host   `json:"keeper,omitzero"`  // founded the mesh's first one
+	Adopted uint32 `json:"adopted,omitzero"` // when this one replaced another, in Unix seconds; 0 for the first
+	Group   string `json:"group,omitzero"`   // of its replicas; sorts by age; empty for the file of release 0.4
+	Blind   bool   `json:"blind,omitzero"`   // it is from a backup, and a copy of the one before may be left
+	Imposed bool   `json:"imposed,omitzero"` // an operator has put it in the place of the one before
+}
+
+// host is a node, and when it was chosen. The zero value is none.
 type host struct {
 	Node  mesh.NodeID `json:"node"`
 	Since time.Time   `json:"since,omitzero"` // UTC
+}
+
+// seats says who is in a group. Its leader writes that, or before there is one the node that is to found the group.
+type seats struct {
+	Term     uint64        `json:"term,omitzero"`     // 0 until the group has had a leader
+	Revision uint64        `json:"revision,omitzero"` // orders the changes within a term
+	Index    uint64        `json:"index,omitzero"`    // was committed at this change
+	Leader   mesh.NodeID   `json:"leader,omitzero"`
+	Voters   []mesh.NodeID `json:"voters,omitzero"`
+	Copies   []mesh.NodeID `json:"copies,omitzero"`  // the voters, and the nodes that get the log without a vote
+	Behind   []mesh.NodeID `json:"behind,omitzero"`  // voters that lack writes
+	Standby  bool          `json:"standby,omitzero"` // beside a single voter, a node has caught up
+	Empty    bool          `json:"empty,omitzero"`   // the founder needs no file
+}
+
+// founder returns the node that is to found the group, or "" once it has.
+func (s seats) founder() mesh.NodeID {
+	if s.Term > 0 {
+		return ""
+	}
+	return s.Leader
 }
 
 func (k host) compare(o host) int {
 	return cmp.Or(k.Since.Compare(o.Since), cmp.Compare(k.Node, o.Node))
 }
 
-// merge joins two placements, in any order. The earlier host stays, because the later one was chosen by a node that had lost its disk and took
-// itself for a new mesh. Of two interim hosts the later one stays.
+// compare is positive if g is the mesh's rather than o. A replacement beats what it has replaced. Otherwise the earlier
+// one stays, because the later one was founded by a node that had lost its disk and took itself for a new mesh.
+func (g generation) compare(o generation) int {
+	if g.Host.Node == "" || o.Host.Node == "" {
+		return cmp.Compare(g.Host.Node, o.Host.Node)
+	}
+	return cmp.Or(cmp.Compare(g.Adopted, o.Adopted), o.Host.compare(g.Host), cmp.Compare(g.Group, o.Group))
+}
+
+// merge joins two placements, in any order.
 func (p Placement) merge(o Placement) Placement {
-	switch order := o.Host.compare(p.Host); {
-	case o.Host.Node == "":
-	case p.Host.Node == "" || order < 0:
-		p.Host, p.Adopted, p.Checkpoint = o.Host, o.Adopted, o.Checkpoint
-	case order == 0 && o.outdates(p.Adopted, p.Checkpoint):
-		p.Adopted, p.Checkpoint = o.Adopted, o.Checkpoint
+	if p.Host == o.Host && p.Adopted == o.Adopted {
+		p.Checkpoint = laterCheckpoint(p.Checkpoint, o.Checkpoint)
+		o.Checkpoint = p.Checkpoint
+	}
+	if cmp.Or(
+		o.compare(p.generation), cmp.Compare(o.Seats.Term, p.Seats.Term), cmp.Compare(o.Seats.Revision, p.Seats.Revision),
+	) > 0 {
+		p.generation, p.Seats, p.Checkpoint = o.generation, o.Seats, o.Checkpoint
 	}
 	if o.Interim.compare(p.Interim) > 0 {
 		p.Interim = o.Interim
@@ -66,15 +106,8 @@ func (p Placement) merge(o Placement) Placement {
 // Placed reports whether the mesh has had a database, or has chosen the node for one.
 func (p Placement) Placed() bool { return p.Had || p.Host.Node != "" }
 
-// outdates reports whether the placement names a later file, or a later checkpoint of the same one.
-func (p Placement) outdates(adopted uint32, checkpoint int32) bool {
-	return p.Adopted > adopted || p.Adopted == adopted && isAfter(p.Checkpoint, checkpoint)
-}
-
-// isAfter compares checkpoints as serial numbers (RFC 1982).
-func isAfter(a, b int32) bool { return a != 0 && (b == 0 || a-b > 0) }
-
-// Origin identifies the file in the users that were read from it, so it changes with a restore. It is 0 without a host.
+// Origin identifies the database in the users that were read from it, so it changes with a restore. It is 0 until the
+// mesh has had an embedded one.
 func (p Placement) Origin() int64 { return cmp.Or(int64(p.Adopted), max(p.Host.Since.Unix(), 0)) }
 
 func decodePlacement(data string) (p Placement) {
@@ -82,29 +115,33 @@ func decodePlacement(data string) (p Placement) {
 	return p
 }
 
-func readPlacement(dir string) Placement {
-	read := func(file string) (k host) {
-		if text, err := os.ReadFile(filepath.Join(dir, file)); err != nil || json.Unmarshal(text, &k) != nil {
-			return host{} // Raft has it.
-		}
-		return k
-	}
-	_, err := os.Stat(filepath.Join(dir, hadFile))
-	return Placement{}.merge(Placement{Host: read(hostFile), Interim: read(interimHostFile), Had: err == nil})
+func (p Placement) encode() string {
+	text, _ := json.Marshal(p) // plain data
+	return string(text)
 }
 
-// savePlacement brings the copy on disk up to date. It has no checkpoint, so it changes only a few times in the life of a mesh.
-func (d *DB) savePlacement() error {
-	p := d.Placement()
-	var err error
-	write := func(file string, k, saved host) {
-		if k.Node != "" && k != saved {
-			text, _ := json.Marshal(k) // plain data
-			err = errors.Join(err, disk.Replace(filepath.Join(d.cfg.Dir, file), text, 0o600))
-		}
+func readHost(file string) (k host) {
+	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &k) != nil { // #nosec G304 -- in Config.Dir
+		return host{} // Raft has it.
 	}
-	write(hostFile, p.Host, d.saved.Host)
-	write(interimHostFile, p.Interim, d.saved.Interim)
+	return k
+}
+
+func readPlacement(dir string) Placement {
+	_, err := os.Stat(filepath.Join(dir, hadFile))
+	return Placement{}.merge(Placement{
+		Host: readHost(filepath.Join(dir, hostFile)), Interim: readHost(filepath.Join(dir, interimHostFile)),
+		Had: err == nil,
+	})
+}
+
+// savePlacement notes on the disk that the mesh has had a database, so that no empty one is founded in its place.
+func (d *DB) savePlacement() (err error) {
+	p := d.Placement()
+	if p.Host != d.saved.Host {
+		text, _ := json.Marshal(p.Host) // plain data
+		err = disk.Replace(filepath.Join(d.cfg.Dir, hostFile), text, 0o600)
+	}
 	if p.Had && !d.saved.Had {
 		err = errors.Join(err, disk.Replace(filepath.Join(d.cfg.Dir, hadFile), nil, 0o600))
 	}
@@ -123,33 +160,36 @@ func (d *DB) learn(o Placement) Placement {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if view != d.view {
-		d.view, o = view, o.merge(decodePlacement(view.Records[placementKey].Data))
+		stored := decodePlacement(view.Records[d.cfg.named(placementKey)].Data)
+		if d.view, o = view, o.merge(stored); stored.Seats.Term > 0 && d.recorded != stored.Group {
+			d.recorded = stored.Group
+			wait.Wake(d.reopened)
+		}
 	}
 	before := d.known
 	if d.known = before.merge(o); d.known.Interim != before.Interim {
 		d.interimSeen = time.Now()
 	}
-	if at := adoptedAt(d.stamp); at > d.known.Adopted && d.hosts(d.known) {
-		d.known.Adopted, d.known.Checkpoint = at, d.stamp.Checkpoint
-	}
-	if d.known.Adopted != before.Adopted || d.known.Placed() != before.Placed() {
+	if d.known.generation != before.generation || d.known.Seats.Revision != before.Seats.Revision ||
+		d.known.Placed() != before.Placed() {
 		wait.Wake(d.placed)
+		wait.Wake(d.changed)
 	}
 	return d.known
 }
 
-// place commits a change of the placement, with all that this node knows and Raft lacks.
+// place commits a change of the placement, with all that this node knows and Raft lacks. The change counts only if
+// merge prefers it.
 func (d *DB) place(ctx context.Context, change func(*Placement)) error {
 	var p Placement
-	err := ChangeRecord(ctx, d.raft, placementKey, func(data string) (string, error) {
+	err := ChangeRecord(ctx, d.raft, d.cfg.named(placementKey), func(data string) (string, error) {
 		stored := decodePlacement(data)
 		p = d.learn(stored)
 		change(&p)
-		if p = stored.merge(p); p == stored {
+		if p = stored.merge(p); p.encode() == stored.encode() {
 			return data, nil
 		}
-		text, err := json.Marshal(p)
-		return string(text), err
+		return p.encode(), nil
 	})
 	if err == nil {
 		d.learn(p)

@@ -48,6 +48,7 @@ func FuzzRequests(f *testing.F) {
 			return
 		}
 		d := New(Config{Dir: dir}, Deps{Cluster: clustertest.Alone("a"), Raft: noQuorum{}, Joined: no}, log)
+		q.Seeks = true
 		d.stop() // No file is opened.
 		a, err := d.bulk.answer(t.Context(), "b", &q)
 		require.NoError(t, err)

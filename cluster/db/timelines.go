@@ -18,20 +18,6 @@ import (
 // sumTimeout is for a request that may read millions of legs.
 const sumTimeout = 30 * time.Second
 
-// TimelinesNode returns the node that gets the next request of Timelines. It is empty with PostgreSQL.
-func (d *DB) TimelinesNode() mesh.NodeID {
-	if d.IsPostgres() {
-		return ""
-	}
-	if node := d.Host(); node != "" {
-		return node
-	}
-	if node := d.presentInterim(); node != "" {
-		return node
-	}
-	return d.firstMember()
-}
-
 // Timelines executes a request for the timelines of sessions, wherever the database is. It fails if the database is away.
 func (d *DB) Timelines(ctx context.Context, r *session.Request) (*session.Response, error) {
 	timeout := Timeout
@@ -40,32 +26,31 @@ func (d *DB) Timelines(ctx context.Context, r *session.Request) (*session.Respon
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	node := d.TimelinesNode()
-	out, err := d.timelinesOn(ctx, node, r)
-	if learned := d.TimelinesNode(); err != nil && learned != node {
-		out, err = d.timelinesOn(ctx, learned, r)
+	if len(r.Write) == 0 && d.Unplaced() && d.awaitedInterim() == "" { // Only a write founds the database.
+		return new(session.Response), nil
 	}
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		err = fmt.Errorf("the database has not answered in time: %w", err)
+	for _, pin := range r.Pins {
+		if err := d.checkInside(pin); err != nil {
+			return nil, err
+		}
 	}
-	return out, err
+	out, err := d.bulk.Do(ctx, &bulkRequest{Project: r.Project, Timelines: r})
+	switch {
+	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return nil, fmt.Errorf("the database has not answered in time: %w", err)
+	case err != nil:
+		return nil, err
+	}
+	return cmp.Or(out.Timelines, new(session.Response)), nil
 }
 
-func (d *DB) timelinesOn(ctx context.Context, node mesh.NodeID, r *session.Request) (*session.Response, error) {
-	if node != "" && slices.ContainsFunc(r.Pins, func(pin mesh.Pin) bool { return !d.cluster.Inside(pin, node) }) {
-		return nil, fmt.Errorf("node %s keeps the database, and is outside the regions of a pinned room", node)
+func (d *DB) checkInside(pin mesh.Pin) error {
+	for _, node := range d.Holders() {
+		if !d.cluster.Inside(pin, node) {
+			return fmt.Errorf("node %s keeps the database, and is outside the regions of a pinned room", node)
+		}
 	}
-	if cmp.Or(node, d.self) == d.self {
-		return d.serveTimelines(ctx, r)
-	}
-	a, err := d.bulk.ask(ctx, node, &bulkRequest{Project: r.Project, Timelines: r})
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("node %s keeps the database: %w", node, err)
-	case a.Body == nil || a.Body.Timelines == nil:
-		return nil, fmt.Errorf("on node %s: %s", node, a.Problem)
-	}
-	return a.Body.Timelines, nil
+	return nil
 }
 
 func (d *DB) serveTimelines(ctx context.Context, r *session.Request) (*session.Response, error) {
@@ -79,12 +64,6 @@ func (d *DB) serveTimelines(ctx context.Context, r *session.Request) (*session.R
 		// Timelines must not take the space that Raft, recordings and calls need.
 		if err := disk.CheckRoom(d.cfg.Dir, 0); err != nil {
 			return nil, err
-		}
-	}
-	if d.Unplaced() {
-		// The mesh may get its database meanwhile.
-		if out, err := d.serveInterim(ctx, r); err == nil || d.Unplaced() {
-			return out, err
 		}
 	}
 	engine, err := d.Local(ctx)

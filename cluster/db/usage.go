@@ -7,7 +7,7 @@ import (
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 )
 
-// ErrUnconfirmed means that a request was executed, but no checkpoint covers it.
+// ErrUnconfirmed means that a node of release 0.4 has executed a request, but could not confirm that in Raft.
 var ErrUnconfirmed = errors.New("the request is not confirmed, because the mesh has no quorum or the database takes no writes")
 
 // Usage executes a request for the usage of projects, wherever the database is. It creates the database if the mesh has none.
@@ -25,18 +25,14 @@ func (d *DB) Usage(ctx context.Context, r *sqldb.UsageRequest) (*sqldb.UsageResp
 	return out.Usage, nil
 }
 
-// serveUsage takes a checkpoint for a sum, which is the base of a bill.
 func (d *DB) serveUsage(ctx context.Context, r *sqldb.UsageRequest) (*bulkResponse, error) {
 	engine, err := d.Local(ctx)
 	if err != nil {
 		return nil, err
 	}
 	out, err := sqldb.Usage(ctx, engine, r)
-	if len(r.Write) > 0 {
-		d.Wrote()
-	}
 	if err != nil {
 		return nil, err
 	}
-	return &bulkResponse{Usage: out, Unconfirmed: r.Sum != nil && d.Checkpoint(ctx) != nil}, nil
+	return &bulkResponse{Usage: out}, nil
 }

@@ -3,6 +3,7 @@ package raft
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -22,8 +23,22 @@ const (
 	retryStageAfter = 15 * time.Second
 )
 
-// autopilot is what voterLoop remembers.
+// autopilot manages the seats of one group. Its maps belong to run.
 type autopilot struct {
+	self      mesh.NodeID
+	cfg       Config
+	log       *slog.Logger
+	progress  *progress
+	handovers *handovers
+	standby   bool // see choice
+
+	members  func(servers []raft.Server) []candidate // the live nodes that may vote, with this one
+	ask      func(context.Context, []mesh.NodeID) map[mesh.NodeID]readiness
+	leads    func() bool // this node may change the configuration
+	transfer func()      // is called before the leadership is passed on; may be nil
+	settled  func()      // is called when all seats are as they should be; may be nil
+	stepped  func()      // is called after each change; may be nil
+
 	known  map[mesh.NodeID]candidate // servers as last seen in gossip
 	health map[mesh.NodeID]health    // of servers, while this node leads
 	stuck  map[mesh.NodeID]time.Time // when staged servers timed out or drained
@@ -31,59 +46,92 @@ type autopilot struct {
 	drainAt time.Time // when a fixed server last began to drain
 }
 
+// readiness is what a server says of itself.
+type readiness struct{ caughtUp, stopping bool }
+
 type health struct {
 	healthy bool
 	since   time.Time
 }
 
-// voterLoop changes the Raft configuration, on the leader, to the one that chooseVoters returns.
+// voterLoop manages the seats of the group that owns rooms.
 func (o *Ownership) voterLoop(ctx context.Context) {
 	r, _, err := o.running()
 	if err != nil {
 		return
 	}
-	p := &autopilot{known: map[mesh.NodeID]candidate{}, health: map[mesh.NodeID]health{}, stuck: map[mesh.NodeID]time.Time{}}
-	for pause := o.cfg.VoterInterval; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-o.handovers.wake:
-		case <-time.After(pause):
+	p := &autopilot{
+		self: o.self, cfg: o.cfg, log: o.log, progress: o.progress, handovers: &o.handovers,
+		members: o.candidates, ask: o.askReadiness,
+		leads: func() bool { return r.State() == raft.Leader && !o.isFounding() },
+	}
+	p.run(ctx, r)
+}
+
+// candidates returns the live members of this group.
+func (o *Ownership) candidates(servers []raft.Server) []candidate {
+	cluster, all := o.clusterID(), []candidate{{id: o.self, draining: o.departing.Load()}}
+	for _, m := range o.deps.Members() {
+		if m.RaftCluster == cluster || m.ID == o.self || isServer(servers, m.ID) {
+			all = append(all, candidate{m.ID, m.Region, m.Draining, m.Ephemeral})
 		}
-		pause = o.cfg.VoterInterval
-		if r.State() == raft.Leader && !o.isFounding() {
-			if o.reconcile(ctx, r, p); len(serversOf(r)) > len(votersOf(r)) {
+	}
+	return all
+}
+
+func (o *Ownership) askReadiness(ctx context.Context, ids []mesh.NodeID) map[mesh.NodeID]readiness {
+	all := map[mesh.NodeID]readiness{}
+	for id, a := range o.askAll(ctx, ids) {
+		all[id] = readiness{a.GetClusterId() == o.clusterID() && !a.GetRecovering(), a.GetStopping()}
+	}
+	return all
+}
+
+// run changes the Raft configuration, on the leader, to the one that chooseVoters returns.
+func (p *autopilot) run(ctx context.Context, r *raft.Raft) {
+	p.known, p.health, p.stuck = map[mesh.NodeID]candidate{}, map[mesh.NodeID]health{}, map[mesh.NodeID]time.Time{}
+	for pause := p.cfg.VoterInterval; wait.ForWake(ctx, pause, p.handovers.wake); {
+		pause = p.cfg.VoterInterval
+		if p.leads() {
+			if p.reconcile(ctx, r) {
 				pause = min(pause, busyInterval)
 			}
 		} else if servers := serversOf(r); len(servers) > 0 {
-			o.candidates(p, servers) // for the time when this node leads
-			clear(p.health)          // a new leader measures absences from the start of its term
-			o.handovers.reset()
+			p.candidates(servers) // for the time when this node leads
+			clear(p.health)       // a new leader measures absences from the start of its term
+			p.handovers.reset()
 		}
 	}
 }
 
-// reconcile takes the steps that are possible now.
-func (o *Ownership) reconcile(ctx context.Context, r *raft.Raft, p *autopilot) {
+// reconcile takes the steps that are possible now, and reports whether a staged server waits for its seat.
+func (p *autopilot) reconcile(ctx context.Context, r *raft.Raft) (busy bool) {
 	for range stepsPerTick {
 		began := time.Now()
-		c := o.choice(ctx, r, p)
+		c := p.choice(ctx, r)
 		s := chooseVoters(c)
 		if s.kind == stepNone || ctx.Err() != nil {
-			o.handovers.review(c, began)
-			return
+			p.handovers.review(c, began)
+			if busy = c.stages(); !busy && p.settled != nil {
+				p.settled()
+			}
+			return busy
 		}
 		if (s.kind == stepPromote || s.kind == stepRemove) && time.Since(p.drainAt) < stopTogether {
-			return // If the whole mesh is stopping, its fixed voters keep their seats.
+			break // If the whole mesh is stopping, its fixed voters keep their seats.
 		}
-		if err := o.applyStep(r, s); err != nil {
-			o.log.Warn("raft configuration could not be changed", "node", s.node, "err", err)
-			return
+		if err := p.applyStep(r, s); err != nil {
+			p.log.Warn("raft configuration could not be changed", "node", s.node, "err", err)
+			break
+		}
+		if p.stepped != nil {
+			p.stepped()
 		}
 		if s.kind == stepTransfer {
-			return
+			break
 		}
 	}
+	return len(serversOf(r)) > len(votersOf(r))
 }
 
 // warmLoop keeps a connection open from each voter to every other.
@@ -109,47 +157,48 @@ func (o *Ownership) warmLoop(ctx context.Context) {
 	}
 }
 
-// candidates returns the live members of this group, and updates what is remembered of servers.
-func (o *Ownership) candidates(p *autopilot, servers []raft.Server) map[mesh.NodeID]candidate {
-	cluster := o.clusterID()
-	live := map[mesh.NodeID]candidate{o.self: {id: o.self, draining: o.departing.Load()}}
-	for _, m := range o.deps.Members() {
-		if m.RaftCluster == cluster || m.ID == o.self || isServer(servers, m.ID) {
-			live[m.ID] = candidate{m.ID, m.Region, m.Draining || live[m.ID].draining || o.handovers.stops(m.ID), m.Ephemeral}
-			if live[m.ID].draining && !p.known[m.ID].draining && !m.Ephemeral && isServer(servers, m.ID) {
-				p.drainAt = time.Now()
-			}
-			p.known[m.ID] = live[m.ID]
+// candidates returns the nodes that may vote, and updates what is remembered of servers.
+func (p *autopilot) candidates(servers []raft.Server) map[mesh.NodeID]candidate {
+	live := map[mesh.NodeID]candidate{}
+	for _, m := range p.members(servers) {
+		m.draining = m.draining || live[m.id].draining || p.handovers.stops(m.id)
+		live[m.id] = m
+	}
+	for id, m := range live {
+		if m.draining && !p.known[id].draining && !m.ephemeral && isServer(servers, id) {
+			p.drainAt = time.Now()
 		}
+		p.known[id] = m
 	}
 	maps.DeleteFunc(p.known, func(id mesh.NodeID, _ candidate) bool { return !isServer(servers, id) })
 	maps.DeleteFunc(p.health, func(id mesh.NodeID, _ health) bool { return !isServer(servers, id) })
 	maps.DeleteFunc(p.stuck, func(_ mesh.NodeID, at time.Time) bool { return time.Since(at) > retryStageAfter })
-	o.progress.keepOnly(servers)
+	p.progress.keepOnly(servers)
 	return live
 }
 
 // choice collects the input for choosing voters.
-func (o *Ownership) choice(ctx context.Context, r *raft.Raft, p *autopilot) choice {
+func (p *autopilot) choice(ctx context.Context, r *raft.Raft) choice {
 	servers := serversOf(r)
 	var asked []mesh.NodeID // Voters are asked too while a drain is new, because gossip is slow to tell of theirs.
 	for _, s := range servers {
-		if id := mesh.NodeID(s.ID); id != o.self && (s.Suffrage != raft.Voter || time.Since(p.drainAt) < stoppingValid) && o.progress.healthy(id) {
+		id, wanted := mesh.NodeID(s.ID), s.Suffrage != raft.Voter || time.Since(p.drainAt) < stoppingValid
+		if id != p.self && wanted && p.progress.healthy(id) {
 			asked = append(asked, id)
 		}
 	}
-	answers, live, now := o.askAll(ctx, asked), o.candidates(p, servers), time.Now()
-	c := choice{self: o.self, replaceAfter: o.cfg.VoterReplaceAfter}
+	answers, live, now := p.ask(ctx, asked), p.candidates(servers), time.Now()
+	c := choice{self: p.self, replaceAfter: p.cfg.VoterReplaceAfter, standby: p.standby}
 	for _, rs := range servers {
 		id := mesh.NodeID(rs.ID)
 		_, here := live[id]
 		s := server{candidate: p.known[id], voter: rs.Suffrage == raft.Voter}
-		s.id, s.draining = id, live[id].draining || answers[id].GetStopping()
+		s.id, s.draining = id, live[id].draining || answers[id].stopping
 		if s.draining && !s.voter {
 			p.stuck[id] = now
 		}
-		s.caughtUp = answers[id].GetClusterId() == o.clusterID() && !answers[id].GetRecovering()
-		healthy := id == o.self || here && o.progress.healthy(id) && (s.voter || s.caughtUp)
+		s.caughtUp = answers[id].caughtUp
+		healthy := id == p.self || here && p.progress.healthy(id) && (s.voter || s.caughtUp)
 		if h, known := p.health[id]; !known || h.healthy != healthy {
 			p.health[id] = health{healthy, now}
 		}
@@ -158,7 +207,7 @@ func (o *Ownership) choice(ctx context.Context, r *raft.Raft, p *autopilot) choi
 			s.stable = lasted >= stabilizationTime
 		case s.voter || !here:
 			s.gone = max(lasted, 1)
-		case lasted > stageTimeout && !o.progress.advances(id):
+		case lasted > stageTimeout && !p.progress.advances(id):
 			s.gone, p.stuck[id] = lasted, now
 		}
 		c.servers = append(c.servers, s)
@@ -172,9 +221,9 @@ func (o *Ownership) choice(ctx context.Context, r *raft.Raft, p *autopilot) choi
 }
 
 // applyStep performs one step and returns when it is committed.
-func (o *Ownership) applyStep(r *raft.Raft, s step) error {
+func (p *autopilot) applyStep(r *raft.Raft, s step) error {
 	id, addr := raft.ServerID(s.node), raft.ServerAddress(s.node)
-	timeout := o.cfg.RequestTimeout
+	timeout := p.cfg.RequestTimeout
 	var future raft.Future
 	switch s.kind {
 	case stepStage:
@@ -187,6 +236,9 @@ func (o *Ownership) applyStep(r *raft.Raft, s step) error {
 	case stepRemove:
 		future = r.RemoveServer(id, 0, timeout)
 	case stepTransfer:
+		if p.transfer != nil {
+			p.transfer()
+		}
 		future = r.LeadershipTransferToServer(id, addr)
 	default:
 		return fmt.Errorf("ownership: unknown step %d", s.kind)
@@ -194,6 +246,6 @@ func (o *Ownership) applyStep(r *raft.Raft, s step) error {
 	if err := future.Error(); err != nil {
 		return err
 	}
-	o.log.Info("raft configuration changed", "step", s.kind.String(), "node", s.node)
+	p.log.Info("raft configuration changed", "step", s.kind.String(), "node", s.node)
 	return nil
 }

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -172,11 +170,7 @@ func (c *compactor) overfull() error {
 	return nil
 }
 
-// admitEntries prepares a leader's request, and returns when the log has room for it.
-//
-// A repeated request may begin before the snapshot. Raft would refuse it for want of the preceding entry, and the
-// leader would go further back for ever. What the snapshot covers is committed, and so matches the log of any later
-// leader.
+// admitEntries implements gate. It returns when the log has room for the request.
 func (c *compactor) admitEntries(ctx context.Context, req *raft.AppendEntriesRequest) {
 	var bytes int64
 	for _, l := range req.Entries {
@@ -185,39 +179,19 @@ func (c *compactor) admitEntries(ctx context.Context, req *raft.AppendEntriesReq
 	if bytes > 0 {
 		c.awaitRoom(ctx, bytes)
 	}
-	covered := c.snapshot().Index
-	if covered == 0 || req.PrevLogEntry > covered {
-		return
-	}
-	if req.PrevLogEntry+uint64(len(req.Entries)) <= covered { // It says nothing about the entries after the snapshot.
-		req.LeaderCommitIndex = min(req.LeaderCommitIndex, covered)
-	}
-	req.PrevLogEntry, req.PrevLogTerm = 0, 0
-	req.Entries = slices.DeleteFunc(req.Entries, func(l *raft.Log) bool { return l.Index <= covered })
+	skipCovered(req, c.snapshot().Index)
 }
 
-// install passes a leader's snapshot to Raft, and then drops the entries that it covers, which may be of lost terms.
+// install implements gate. It drops the entries that the snapshot covers, which may be of lost terms.
 func (c *compactor) install(ctx context.Context, rpc raft.RPC, req *raft.InstallSnapshotRequest, pass func(raft.RPC)) {
 	_ = c.turn.Do(ctx, func() error { // Without an answer the leader tries again.
-		if term := c.raft.CurrentTerm(); req.LastLogIndex <= max(c.snapshot().Index, c.raft.CommitIndex()) {
-			// This node has all of it. Raft would go back to it, and miss the entries that follow.
-			_, err := io.Copy(io.Discard, rpc.Reader)
-			rpc.Respond(&raft.InstallSnapshotResponse{Term: term, Success: term == req.Term}, err)
-			return nil
-		}
-		answers, inner := make(chan raft.RPCResponse, 1), rpc
-		inner.RespChan = answers
-		pass(inner)
-		select {
-		case <-ctx.Done():
-		case a := <-answers:
-			if res, _ := a.Response.(*raft.InstallSnapshotResponse); res == nil || !res.Success {
+		passSnapshot(ctx, c.raft, c.snapshot().Index, rpc, req, pass, func(installed bool) {
+			if !installed {
 				c.store.snapshots.tidy()
 			} else if err := errors.Join(c.adopt(nil), c.trim(req.LastLogIndex)); err != nil {
 				c.log.Warn("the raft log could not be compacted: free some space", "dir", c.store.dir, "err", err)
 			}
-			rpc.Respond(a.Response, a.Error)
-		}
+		})
 		return nil
 	})
 }

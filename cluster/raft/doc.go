@@ -46,6 +46,13 @@
 // A group that can never elect a leader is replaced from the best copy of its table, but only when each voter has answered or is
 // Deps.Dismissed (refound.go). Warning reports what may have undone committed entries.
 //
+// # Further groups
+//
+// A [Replica] is a node's part in another group, with a state of its user's: the database is one. It shares the log
+// store, the autopilot and the recovery, and has no watchers. Its user decides who founds it (replica_store.go). Only its
+// leader reads, under a lease (replica_lead.go). Its state is its snapshot (replica_snapshots.go), and its log is
+// emptied every few seconds (replica_trim.go).
+//
 // # Entry points
 //
 // New, Run. Claim, ClaimFor, Describe, Release, Reassign, Spend, Put and Sync go to the leader and retry until their context ends. Lookup,

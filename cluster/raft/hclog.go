@@ -32,10 +32,11 @@ func slogLevel(l hclog.Level) slog.Level {
 	}
 }
 
-// connectionErrors are what Raft logs for every attempt while a voter is away or restarts.
+// connectionErrors are what Raft logs for every attempt while a voter is away, restarts or catches up.
 var connectionErrors = map[string]bool{
 	"failed to make requestVote RPC": true, "failed to heartbeat to": true, "failed to pipeline appendEntries": true,
 	"failed to accept connection": true, "failed to decode incoming command": true,
+	"failed to get log": true, "failed to get previous log": true, "appendEntries rejected, sending older logs": true,
 }
 
 // Log implements hclog.Logger.

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"context"
 	"io"
 	"maps"
 	"math"
@@ -31,6 +32,32 @@ type progress struct {
 	had      map[mesh.NodeID]uint64    // guarded by mu; index of the committed entries that a node has had
 	current  map[mesh.NodeID]time.Time // guarded by mu; when it was last up to date
 	advanced map[mesh.NodeID]time.Time // guarded by mu; when it last took a part of what it was behind
+	followed map[mesh.NodeID]following // guarded by mu
+}
+
+// following says that a node has accepted the leader of a term, in answer to a request that was sent at a time.
+type following struct {
+	term uint64
+	sent time.Time
+}
+
+func newProgress(outdated func(node mesh.NodeID, has, had uint64)) *progress {
+	return &progress{
+		outdated: outdated, had: map[mesh.NodeID]uint64{}, followed: map[mesh.NodeID]following{},
+		current: map[mesh.NodeID]time.Time{}, advanced: map[mesh.NodeID]time.Time{},
+	}
+}
+
+func (c *progress) following(node mesh.NodeID) following {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.followed[node]
+}
+
+// follows reports whether a node has accepted a request of a term that was sent after a time.
+func (c *progress) follows(node mesh.NodeID, term uint64, after time.Time) bool {
+	last := c.following(node)
+	return last.term == term && last.sent.After(after)
 }
 
 // note records that a node has the committed entries up to an index.
@@ -87,6 +114,7 @@ func (c *progress) keepOnly(servers []raft.Server) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.advanced, func(node mesh.NodeID, _ time.Time) bool { return !isServer(servers, node) })
+	maps.DeleteFunc(c.followed, func(node mesh.NodeID, _ following) bool { return !isServer(servers, node) })
 	for node := range c.had {
 		if !isServer(servers, node) {
 			delete(c.had, node)
@@ -131,13 +159,18 @@ func (c *progress) answered(node mesh.NodeID, had uint64, req *raft.AppendEntrie
 
 // AppendEntries implements raft.Transport. After a restart of the follower, the leader's first requests come this way.
 func (t raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, res *raft.AppendEntriesResponse) error {
-	had := t.progress.of(mesh.NodeID(id))
+	had, sent := t.progress.of(mesh.NodeID(id)), time.Now()
 	err := t.NetworkTransport.AppendEntries(id, target, req, res)
 	for err != nil && !isHeartbeat(req) && t.retry(id, req.Term) {
 		err = t.NetworkTransport.AppendEntries(id, target, req, res)
 	}
 	if err == nil {
 		t.progress.answered(mesh.NodeID(id), had, req, res)
+	}
+	if err == nil && res.Success && isHeartbeat(req) {
+		t.progress.mu.Lock()
+		defer t.progress.mu.Unlock()
+		t.progress.followed[mesh.NodeID(id)] = following{req.Term, sent}
 	}
 	return err
 }
@@ -168,13 +201,18 @@ func (r advancingReader) Read(b []byte) (int, error) {
 // seconds, for which a follower that returns would hear its leader and yet miss its entries.
 func (o *Ownership) retryAppend(to raft.ServerID, term uint64) bool {
 	r, ctx, err := o.running()
-	return err == nil && wait.For(ctx, appendRetry) && r.State() == raft.Leader && r.CurrentTerm() == term && isServer(serversOf(r), mesh.NodeID(to))
+	return err == nil && retryAppend(ctx, r, to, term)
+}
+
+func retryAppend(ctx context.Context, r *raft.Raft, to raft.ServerID, term uint64) bool {
+	return wait.For(ctx, appendRetry) && r.State() == raft.Leader && r.CurrentTerm() == term &&
+		isServer(serversOf(r), mesh.NodeID(to))
 }
 
 // newProgress returns the record for one Raft instance.
 func (o *Ownership) newProgress() *progress {
-	return &progress{had: map[mesh.NodeID]uint64{}, current: map[mesh.NodeID]time.Time{}, advanced: map[mesh.NodeID]time.Time{}, outdated: func(node mesh.NodeID, has, had uint64) {
+	return newProgress(func(node mesh.NodeID, has, had uint64) {
 		o.m.outdated.Inc()
 		o.log.Warn("a node has returned with an outdated data folder: it gets the group's log", "node", node, "index", has, "had", had)
-	}}
+	})
 }

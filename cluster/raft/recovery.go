@@ -63,6 +63,9 @@ func (s *store) setRecovering(recovering bool) error {
 	return nil
 }
 
+// abstains reports whether this node takes no part in elections.
+func (s *store) abstains() bool { return s.recovering.Load() || s.starting.Load() }
+
 // endRecovery lets this node vote and stand for election.
 func (o *Ownership) endRecovery(r *raft.Raft) error {
 	if err := o.store.setRecovering(false); err != nil {
@@ -130,8 +133,8 @@ func (o *Ownership) confirmRemoval(ctx context.Context) bool {
 func (t raftTransport) Consumer() <-chan raft.RPC { return t.requests }
 
 // screenLoop passes the requests of other nodes to Raft, except those of elections while this node is recovering.
-// Entries and snapshots go through the compactor.
-func (t raftTransport) screenLoop(ctx context.Context, r *raft.Raft, c *compactor) {
+// Entries and snapshots go through the gate.
+func (t raftTransport) screenLoop(ctx context.Context, r *raft.Raft, c gate) {
 	pass := func(rpc raft.RPC) {
 		select {
 		case t.requests <- rpc:
@@ -150,7 +153,7 @@ func (t raftTransport) screenLoop(ctx context.Context, r *raft.Raft, c *compacto
 			case *raft.InstallSnapshotRequest:
 				c.install(ctx, rpc, req, pass)
 			default:
-				if !t.store.recovering.Load() || !abstain(rpc) {
+				if !t.store.abstains() || !abstain(rpc) {
 					t.vouch(r, rpc)
 					pass(rpc)
 				}

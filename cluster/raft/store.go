@@ -49,6 +49,7 @@ type store struct {
 	cluster   string            // ID of the group the state belongs to; empty without state
 
 	recovering atomic.Bool // see recovery.go
+	starting   atomic.Bool // a Replica has yet to find out whether it may vote
 }
 
 // openStore opens or creates the data folder of node self. Its errors name the file or folder, the cause and the remedy.

@@ -30,7 +30,7 @@ const (
 // A server's address is its node ID; gossip provides the network address at each dial. Each stream starts with a RaftHello, so that
 // nodes of different groups never exchange Raft messages.
 type streamLayer struct {
-	net     Net
+	net     dialer
 	members func() []mesh.NodeInfo
 	cluster func() string         // the group this node belongs to or wants to join
 	join    func(id string) error // assigns the data folder to the group, before the first Raft message
@@ -57,7 +57,13 @@ type raftPeer struct {
 
 var _ raft.StreamLayer = (*streamLayer)(nil)
 
-func newStreamLayer(n Net, members func() []mesh.NodeInfo) *streamLayer {
+// dialer is the part of a Net that opens Raft's connections.
+type dialer interface {
+	NodeID() mesh.NodeID
+	DialRaft(ctx context.Context, addr netip.AddrPort, want mesh.NodeID) (Conn, error)
+}
+
+func newStreamLayer(n dialer, members func() []mesh.NodeInfo) *streamLayer {
 	l := &streamLayer{
 		net: n, members: members, heard: func(mesh.NodeID, string) {}, silent: func(mesh.NodeID, *ownershippb.Silence) {},
 		accept:  make(chan net.Conn, acceptQueue),

@@ -42,6 +42,25 @@ type choice struct {
 	servers      []server
 	live         []candidate
 	replaceAfter time.Duration // how long a missing voter keeps its seat
+	standby      bool          // a single voter sends its log to a second node, which stays staged
+}
+
+// standbyFor returns the node that is to have a copy without a vote, or "".
+func (c choice) standbyFor(target []mesh.NodeID) mesh.NodeID {
+	if c.standby && len(target) == 1 {
+		for _, s := range c.seats() {
+			if !s.voter && s.id != target[0] {
+				return s.id
+			}
+		}
+	}
+	return ""
+}
+
+// stages reports whether a server is staged that is to vote, or has yet to catch up.
+func (c choice) stages() bool {
+	standby := c.standbyFor(c.target())
+	return slices.ContainsFunc(c.servers, func(s server) bool { return !s.voter && (s.id != standby || !s.caughtUp) })
 }
 
 // stepKind is the kind of a configuration change.
@@ -73,9 +92,10 @@ func chooseVoters(c choice) step {
 		}
 	}
 	inTarget := func(id mesh.NodeID) bool { return slices.Contains(target, id) }
+	standby := c.standbyFor(target)
 
 	for _, s := range staged { // staged servers that are missing or no longer wanted can be removed at any time
-		if s.gone > 0 || !inTarget(s.id) {
+		if s.gone > 0 || !inTarget(s.id) && s.id != standby {
 			return step{stepRemove, s.id}
 		}
 	}
@@ -103,6 +123,9 @@ func chooseVoters(c choice) step {
 	}
 	if slices.ContainsFunc(voters, func(v server) bool { return v.id == c.self && v.draining }) {
 		return c.transfer(slices.DeleteFunc(voters, func(v server) bool { return v.draining }), target)
+	}
+	if standby != "" && len(staged) == 0 {
+		return step{stepStage, standby}
 	}
 	return step{}
 }

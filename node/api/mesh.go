@@ -19,7 +19,8 @@ type Mesh struct {
 
 	Missing []MissingNode `json:"missing,omitempty"` // as in Redundancy; they are not among Nodes
 
-	FailureTolerance int `json:"failure_tolerance"` // as in Redundancy
+	FailureTolerance      int          `json:"failure_tolerance"`                  // as in Redundancy
+	SinglePointsOfFailure []NodeDuties `json:"single_points_of_failure,omitempty"` // likewise
 
 	Drift []Drift `json:"drift,omitempty"` // among the nodes whose release reports it
 }

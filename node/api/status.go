@@ -22,6 +22,14 @@ type Status struct {
 
 	PublicAddresses []PublicAddress `json:"public_addresses,omitempty"` // that this node has found, IPv4 first
 	Redundancy      *Redundancy     `json:"redundancy,omitempty"`       // absent if the node's release does not report it
+	Database        *DatabaseStatus `json:"database,omitempty"`         // absent with PostgreSQL, and before its first use
+}
+
+// DatabaseStatus says which nodes have the embedded database.
+type DatabaseStatus struct {
+	Leader mesh.NodeID   `json:"leader"` // as last known
+	Voters []mesh.NodeID `json:"voters"` // a majority of them has each acknowledged write
+	Copies []mesh.NodeID `json:"copies"` // the voters, and the nodes that get the writes without a vote
 }
 
 // Redundancy says which nodes the mesh has lost, and which it cannot afford to lose.
@@ -30,7 +38,7 @@ type Redundancy struct {
 	FailureTolerance int `json:"failure_tolerance"`
 	// Missing has the nodes that have left within a month, unless they are revoked, or were ephemeral and held nothing.
 	Missing []NodeDuties `json:"missing"`
-	// SinglePointsOfFailure has the live nodes that hold something alone.
+	// SinglePointsOfFailure has the live nodes whose loss would stop something, or lose it.
 	SinglePointsOfFailure []NodeDuties `json:"single_points_of_failure"`
 }
 
@@ -38,8 +46,12 @@ type Redundancy struct {
 type NodeDuties struct {
 	Node     mesh.NodeID `json:"node"`
 	LastSeen time.Time   `json:"last_seen,omitzero"` // of a missing node, if known
-	Database bool        `json:"database,omitempty"` // it keeps the SQLite file
+	Database bool        `json:"database,omitempty"` // the embedded database needs it
 	Issuer   bool        `json:"issuer,omitempty"`   // it has an intermediate CA, and no other live node has
+	Quorum   bool        `json:"quorum,omitempty"`   // it is live, and the quorum needs its vote
+
+	// Holds says all that in words, and what is lost with its disk.
+	Holds string `json:"holds,omitempty"`
 
 	Ephemeral bool `json:"ephemeral,omitempty"` // it is missing, and was autoscaled
 }

@@ -58,6 +58,7 @@ var dataFolder = map[string]treatment{
 	"peers.json":          anew,                        // A new mesh would wait for the nodes of the old one.
 	"calls/restart.json":  anew,                        // Its calls end within minutes.
 	"calls/pending.jsonl": anew,                        // Its calls are running, or about to reach the database.
+	"calls/raft":          anew,                        // The dump has what its log has committed.
 	"calls/aside":         anew,                        // These files are not the mesh's database.
 	"public-address":      anew,                        // The machine may be another one.
 	"webhooks/signer":     anew,                        // Release 0.3 would refuse an archive with it.

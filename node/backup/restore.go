@@ -240,7 +240,11 @@ func (r *restore) write(ctx context.Context) (err error) {
 		}
 	}
 	if r.database && !postgres {
-		if err := errors.Join(r.loadDatabase(ctx), disk.GiveToOwner(n.path("calls"), n.DataDir)); err != nil {
+		err := r.loadDatabase(ctx)
+		if err == nil && r.info == nil { // The database alone is restored to go back to it.
+			err = sqldb.Impose(ctx, n.Database().File)
+		}
+		if err := errors.Join(err, disk.GiveToOwner(n.path("calls"), n.DataDir)); err != nil {
 			return err
 		}
 	}

@@ -64,13 +64,10 @@ func (s *store) serve(ctx context.Context, q *query) (*found, error) {
 		return nil, err
 	}
 	links, err := q.execute(ctx, engine)
-	if q.writes() {
-		s.db.Wrote()
-	}
 	if err != nil {
 		return nil, err
 	}
-	return &found{links, q.writes() && s.db.Checkpoint(ctx) != nil}, nil
+	return &found{Links: links}, nil
 }
 
 func (q *query) execute(ctx context.Context, engine sqldb.Engine) ([]*Link, error) {

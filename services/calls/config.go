@@ -22,7 +22,7 @@ const day = 24 * time.Hour
 type Config struct {
 	// Database is the URL of a PostgreSQL database. Default: an SQLite file on one node.
 	Database string
-	// DatabaseNode is the node that keeps the SQLite file. Default: the mesh chooses one when it first needs the database, and remembers it.
+	// DatabaseNode founds the embedded database, whose copies then stay in its region. Default: any nodes may have one.
 	DatabaseNode mesh.NodeID
 	// RingFor is how long a call rings. Default 45 s.
 	RingFor time.Duration

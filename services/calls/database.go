@@ -155,26 +155,13 @@ func (d *database) serve(ctx context.Context, r *store.Request) (*store.Response
 	if err != nil {
 		return nil, err
 	}
-	out, err := store.On(engine).Do(ctx, r)
-	if writes(r) {
-		d.Wrote()
-	}
-	if err == nil && needsCheckpoint(r, out) {
-		out.Unconfirmed = d.Checkpoint(ctx) != nil
-	}
-	return out, err
-}
-
-// needsCheckpoint reports whether an answer has to wait for a checkpoint, because it takes a right away.
-func needsCheckpoint(r *store.Request, out *store.Response) bool {
-	return r.Update != nil && restricts(r.Update, out) || r.Erase != "" || r.Links != nil && (r.Links.Remove || r.Links.Change != nil) ||
-		r.Accounts != nil && r.Accounts.Confirm || r.Delist != nil && len(out.Users) > 0
+	return store.On(engine).Do(ctx, r)
 }
 
 // DatabaseStatus describes the database as one node sees it.
 type DatabaseStatus struct {
 	Engine  string      `json:"engine"`            // "sqlite" or "postgres"
-	Node    mesh.NodeID `json:"node,omitempty"`    // that keeps the SQLite file; empty before it is first needed
+	Node    mesh.NodeID `json:"node,omitempty"`    // that leads the embedded database; empty before it is first needed
 	Problem string      `json:"problem,omitempty"` // why the latest request failed
 	Waiting int         `json:"waiting"`           // ended calls of the whole mesh that are not stored yet
 }

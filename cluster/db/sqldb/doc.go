@@ -13,6 +13,12 @@
 // A request reads and changes one project, and its names are those within that. Its sessions know the project: scope.go has what their statements
 // use. Every table has the column project, except that a block of a timeline belongs to its leg.
 //
+// # Replication
+//
+// A [File] is one copy of a replicated SQLite database, and [File.Lead] its Engine on the leader. The log has the
+// statements that write, so each must do the same on every copy: no clock, no random number. A statement that
+// returns rows must not write.
+//
 // # PostgreSQL
 //
 // The database may be on another continent, so round trips count. Statements wait in a session until a result is needed, and travel together.

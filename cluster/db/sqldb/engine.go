@@ -41,7 +41,8 @@ const (
 	KindWriteTimelines
 )
 
-func (k Kind) writes() bool {
+// Writes reports whether work of this kind may change rows.
+func (k Kind) Writes() bool {
 	return k == KindUpdate || k == KindJournal || k == KindSweep || k == KindWriteTimelines
 }
 

@@ -39,6 +39,7 @@ type Source func(w io.Writer) error
 
 // Load puts a dump into a database that is missing or has no rows. It then reads all rows back, and compares each with a second reading of the
 // source. All that is one transaction. Load succeeds without a change if the database has exactly these rows already.
+// An SQLite file that it fills is offered: see Label.
 // Errors: ErrNotEmpty, ErrDiffers, ErrNewer, and those of the source, the file or the connection.
 func Load(ctx context.Context, cfg Config, source Source) (Summary, error) {
 	if _, err := os.Stat(cfg.File); cfg.Postgres != "" || !errors.Is(err, fs.ErrNotExist) {
@@ -93,6 +94,10 @@ func load(ctx context.Context, cfg Config, source Source) (summary Summary, _ er
 		return summary, fmt.Errorf("%w: its table %s has rows", ErrNotEmpty, used)
 	case err != nil:
 		return summary, err
+	case used == "" && !c.postgres:
+		if err := setLabel(ctx, tx, ""); err != nil {
+			return summary, err
+		}
 	}
 	return summary, tx.Commit()
 }

@@ -130,7 +130,7 @@ func sqlState(err error) string {
 }
 
 func (e *postgresEngine) Do(ctx context.Context, k Kind, user string, work func(*Session) error) error {
-	j := &job{ctx: ctx, writes: k.writes(), user: user, work: work, done: make(chan error, 1)}
+	j := &job{ctx: ctx, writes: k.Writes(), user: user, work: work, done: make(chan error, 1)}
 	select {
 	case e.queues[k] <- j:
 	case <-ctx.Done():

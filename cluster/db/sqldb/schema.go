@@ -117,8 +117,8 @@ func (c connected) describe(ctx context.Context) (all []table, _ error) {
 }
 
 func (c connected) sqliteTables(ctx context.Context) ([]string, error) {
-	return c.texts(ctx, `SELECT name FROM sqlite_schema WHERE type = 'table' AND substr(name, 1, 7) <> 'sqlite_' AND name NOT IN (?, ?) ORDER BY name`,
-		formatTable, additionsTable)
+	return c.texts(ctx, `SELECT name FROM sqlite_schema WHERE type = 'table' AND substr(name, 1, 7) <> 'sqlite_'
+		AND name NOT IN (?, ?, ?) ORDER BY name`, formatTable, additionsTable, replicaTable)
 }
 
 // checkKnown fails if the database has something that a dump of the tables would miss. Further tables in PostgreSQL belong to other programs.

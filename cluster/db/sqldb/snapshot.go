@@ -28,22 +28,33 @@ func (e *sqliteEngine) Dump(ctx context.Context, w io.Writer) (Summary, error) {
 	return e.dumpCopy(ctx, pagesAtOnce, w)
 }
 
-// dumpCopy copies the file in steps of some pages, or in one if that is negative, and dumps the copy.
+// dumpCopy dumps a copy of the file.
 func (e *sqliteEngine) dumpCopy(ctx context.Context, pages int32, w io.Writer) (Summary, error) {
-	if info, err := os.Stat(e.file); err != nil {
-		return Summary{}, err
-	} else if err := disk.CheckRoom(filepath.Dir(e.file), info.Size()); err != nil {
-		return Summary{}, fmt.Errorf("copy %s: %w", e.file, err)
-	}
-	f, err := os.CreateTemp(filepath.Dir(e.file), snapshotPrefix)
+	name, err := e.copyBeside(ctx, pages)
 	if err != nil {
 		return Summary{}, err
 	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	if err = errors.Join(f.Close(), e.copyTo(ctx, f.Name(), pages)); err != nil {
-		return Summary{}, fmt.Errorf("copy %s: %w", e.file, err)
+	defer func() { _ = os.Remove(name) }()
+	return Dump(ctx, Config{File: name}, false, w)
+}
+
+// copyBeside copies the file within its folder, in steps of some pages, or in one if that is negative.
+func (e *sqliteEngine) copyBeside(ctx context.Context, pages int32) (name string, err error) {
+	if info, err := os.Stat(e.file); err != nil {
+		return "", err
+	} else if err := disk.CheckRoom(filepath.Dir(e.file), info.Size()); err != nil {
+		return "", fmt.Errorf("copy %s: %w", e.file, err)
 	}
-	return Dump(ctx, Config{File: f.Name()}, false, w)
+	f, err := os.CreateTemp(filepath.Dir(e.file), snapshotPrefix)
+	if err != nil {
+		return "", err
+	}
+	err = errors.Join(f.Close(), e.copying.Do(ctx, func() error { return e.copyTo(ctx, f.Name(), pages) }))
+	if err != nil {
+		_ = os.Remove(f.Name())
+		return "", fmt.Errorf("copy %s: %w", e.file, err)
+	}
+	return f.Name(), nil
 }
 
 // removeSnapshots removes the copies that a killed process has left, since they have users who may be erased later.
@@ -57,10 +68,6 @@ func removeSnapshots(dir string) {
 }
 
 func (e *sqliteEngine) copyTo(ctx context.Context, file string, pages int32) (err error) {
-	if e.copying.Swap(true) {
-		return errors.New("another copy is being made: try again")
-	}
-	defer e.copying.Store(false)
 	var conn *sql.Conn
 	if err := e.inTurn(ctx, func() (err error) {
 		conn, err = e.writer.Conn(ctx)
@@ -104,6 +111,14 @@ type backupSource interface {
 
 // inTurn calls a function while no other one uses the connection that writes. Callers get their turns in the order in which they came.
 func (e *sqliteEngine) inTurn(ctx context.Context, f func() error) error {
+	return e.inTrialTurn(ctx, func() error {
+		e.endTrial()
+		return f()
+	})
+}
+
+// inTrialTurn is inTurn for a function that goes on with an open trial.
+func (e *sqliteEngine) inTrialTurn(ctx context.Context, f func() error) error {
 	select {
 	case e.turn <- struct{}{}:
 	case <-ctx.Done():

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sync/atomic"
 	"time"
 
 	"github.com/pressly/goose/v3"
@@ -28,18 +27,34 @@ type sqliteEngine struct {
 
 	timelinesTurn chan struct{} // has an element while timelines are written, and during the pause after that
 
-	copying atomic.Bool   // the file is being copied
+	copying wait.Mutex    // held while the file is copied
 	turn    chan struct{} // has an element while the writer is in use
 	pinned  *sql.Conn     // guarded by turn; the writer's connection while the file is copied, and otherwise nil
+	trial   *trial        // guarded by turn; may be nil
 }
 
 var _ Engine = (*sqliteEngine)(nil)
 
 func newSQLiteEngine(file string) *sqliteEngine {
-	return &sqliteEngine{file: file, turn: make(chan struct{}, 1), timelinesTurn: make(chan struct{}, 1)}
+	return &sqliteEngine{
+		file: file, copying: wait.NewMutex(), turn: make(chan struct{}, 1), timelinesTurn: make(chan struct{}, 1),
+	}
 }
 
 func openSQLite(ctx context.Context, cfg Config) (Engine, error) {
+	e, err := connectSQLite(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := migrate(ctx, goose.DialectSQLite3, e.writer, cfg.Create); err != nil {
+		_ = e.Close()
+		return nil, err
+	}
+	return e, nil
+}
+
+// connectSQLite opens a file without reading it.
+func connectSQLite(cfg Config) (*sqliteEngine, error) {
 	file, err := filepath.Abs(cfg.File)
 	if err != nil {
 		return nil, err
@@ -59,8 +74,9 @@ func openSQLite(ctx context.Context, cfg Config) (Engine, error) {
 	//
 	// There is no write-ahead log, because its index is a mapped file (sqlite.org/wal.html). A write to that can wait for a slow disk outside of
 	// a system call, where the garbage collector cannot stop it, and meanwhile the whole node stands still, with its media.
-	source := fileURL(file) +
-		"?mode=rw&_txlock=immediate&_pragma=busy_timeout(1000)&_pragma=journal_mode(TRUNCATE)&_pragma=secure_delete(ON)&_pragma=temp_store(MEMORY)"
+	// cache_spill lets a transaction of up to 64 MiB keep readers out only while it commits.
+	source := fileURL(file) + "?mode=rw&_txlock=immediate&_pragma=busy_timeout(1000)&_pragma=journal_mode(TRUNCATE)" +
+		"&_pragma=secure_delete(ON)&_pragma=temp_store(MEMORY)&_pragma=cache_spill(16384)"
 	removeSnapshots(filepath.Dir(file))
 	e := newSQLiteEngine(file)
 	for _, db := range []**sql.DB{&e.reader, &e.writer, &e.timelines} {
@@ -72,10 +88,6 @@ func openSQLite(ctx context.Context, cfg Config) (Engine, error) {
 	e.timelines.SetMaxOpenConns(1)
 	e.reader.SetMaxOpenConns(4)
 	e.reader.SetMaxIdleConns(4)
-	if err := migrate(ctx, goose.DialectSQLite3, e.writer, cfg.Create); err != nil {
-		_ = e.Close()
-		return nil, err
-	}
 	return e, nil
 }
 
@@ -93,7 +105,7 @@ func (e *sqliteEngine) Do(ctx context.Context, k Kind, _ string, work func(*Sess
 		return workOn(ctx, patientReader{e.timelines, e}, work)
 	case k == KindWriteTimelines:
 		return e.writeTimelines(ctx, work)
-	case !k.writes():
+	case !k.Writes():
 		return workOn(ctx, patientReader{e.reader, e}, work)
 	}
 	return e.writeInTurn(ctx, work)
@@ -142,6 +154,14 @@ func (e *sqliteEngine) writeInTurn(ctx context.Context, work func(*Session) erro
 		}
 		return write(ctx, e.writer.BeginTx, work)
 	})
+}
+
+// begin begins a transaction that no context ends. It is called in a turn.
+func (e *sqliteEngine) begin() (*sql.Tx, error) {
+	if e.pinned != nil {
+		return e.pinned.BeginTx(context.Background(), nil)
+	}
+	return e.writer.BeginTx(context.Background(), nil)
 }
 
 func write(ctx context.Context, begin func(context.Context, *sql.TxOptions) (*sql.Tx, error), work func(*Session) error) error {
@@ -200,5 +220,6 @@ func execute(ctx context.Context, db executor, st statement) error {
 }
 
 func (e *sqliteEngine) Close() error {
+	_ = e.inTurn(context.Background(), func() error { return nil }) // ends a trial
 	return errors.Join(e.reader.Close(), e.writer.Close(), e.timelines.Close())
 }

@@ -129,8 +129,8 @@ needs no network.`,
 const RevokedFile = "revoked"
 
 func newCARevokeCommand() *cobra.Command {
-	var dir, node, issuer, token string
-	var tell []string
+	var dir, issuer, token string
+	var nodes, tell []string
 	cmd := &cobra.Command{
 		Use:   "revoke (--node ID | --issuer FILE | --token ID) [--tell HOST:PORT]",
 		Short: "Revoke a node, an intermediate CA or a join token",
@@ -144,11 +144,11 @@ sent. --tell first adds the entries of that node's list. No list lifts an earlie
   meridian ca revoke --issuer ./issuer.pem`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			what, err := revocation(node, issuer, token)
+			what, err := revocations(nodes, issuer, token)
 			if err != nil {
 				return err
 			}
-			if what == (pki.Revocation{}) && len(tell) == 0 {
+			if what[0] == (pki.Revocation{}) && len(tell) == 0 {
 				return cli.UsageError("nothing to revoke: use --node, --issuer or --token")
 			}
 			ca, err := openCA(dir)
@@ -157,12 +157,14 @@ sent. --tell first adds the entries of that node's list. No list lifts an earlie
 			}
 			file := filepath.Join(dir, RevokedFile)
 			list, err := userinput.ReadFile(file)
-			if err != nil && (what == (pki.Revocation{}) || !errors.Is(err, os.ErrNotExist)) {
+			if err != nil && (what[0] == (pki.Revocation{}) || !errors.Is(err, os.ErrNotExist)) {
 				return err
 			}
-			text, err := pki.Revoke(ca, string(list), what, time.Now())
-			if err != nil {
-				return err
+			text := string(list)
+			for _, one := range what {
+				if text, err = pki.Revoke(ca, text, one, time.Now()); err != nil {
+					return err
+				}
 			}
 			if err := os.WriteFile(file, []byte(text+"\n"), 0o600); err != nil {
 				return err
@@ -172,7 +174,7 @@ sent. --tell first adds the entries of that node's list. No list lifts an earlie
 				cmd.Printf("no node has the list yet: run this again with only --tell HOST:7946, or copy %s into the data_dir of any node\n", file)
 			}
 			for _, addr := range tell {
-				if text, err = sendRevocations(cmd, config.WithMeshPort(addr), ca, file, text, what.Node); err != nil {
+				if text, err = sendRevocations(cmd, config.WithMeshPort(addr), ca, file, text, what); err != nil {
 					return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("%s: %w", addr, err)}
 				}
 				cmd.Printf("%s has the list and forwards it\n", addr)
@@ -181,7 +183,7 @@ sent. --tell first adds the entries of that node's list. No list lifts an earlie
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "directory with ca.crt, ca.key and the list")
-	cmd.Flags().StringVar(&node, "node", "", "node ID")
+	cmd.Flags().StringSliceVar(&nodes, "node", nil, "node ID, or several with commas")
 	cmd.Flags().StringVar(&issuer, "issuer", "", "file of 'meridian ca issuer', or SHA-256 of its certificate in hex")
 	cmd.Flags().StringVar(&token, "token", "", "ID of a join token (its claim id)")
 	cmd.Flags().StringSliceVar(&tell, "tell", nil, "mesh address of a node to send the list to")
@@ -190,18 +192,37 @@ sent. --tell first adds the entries of that node's list. No list lifts an earlie
 }
 
 // sendRevocations completes a list by that of a node, stores it, and sends it there.
-func sendRevocations(cmd *cobra.Command, addr string, ca *meshnet.CA, file, list string, node mesh.NodeID) (string, error) {
-	list, notMember, err := pki.Consult(cmd.Context(), addr, ca, list, node)
-	if err != nil {
-		return "", err
-	}
-	if notMember {
-		cmd.Printf("%s knows no node named %s: check the name with 'meridian status'\n", addr, node)
+func sendRevocations(
+	cmd *cobra.Command, addr string, ca *meshnet.CA, file, list string, what []pki.Revocation,
+) (string, error) {
+	for _, one := range what {
+		completed, notMember, err := pki.Consult(cmd.Context(), addr, ca, list, one.Node)
+		if err != nil {
+			return "", err
+		}
+		if list = completed; notMember {
+			cmd.Printf("%s knows no node named %s: check the name with 'meridian status'\n", addr, one.Node)
+		}
 	}
 	if err := os.WriteFile(file, []byte(list+"\n"), 0o600); err != nil {
 		return "", err
 	}
 	return list, pki.Tell(cmd.Context(), addr, ca.Fingerprint(), list)
+}
+
+// revocations converts the flags to at least one revocation, which may be empty.
+func revocations(nodes []string, issuer, token string) (all []pki.Revocation, _ error) {
+	if len(nodes) == 0 {
+		nodes = []string{""}
+	}
+	for _, node := range nodes {
+		one, err := revocation(node, issuer, token)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, one)
+	}
+	return all, nil
 }
 
 // revocation converts the flags to a revocation.

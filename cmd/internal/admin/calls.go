@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/internal/disk"
@@ -35,7 +36,7 @@ func newCallsCopyCommand() *cobra.Command {
 		Use:   "copy",
 		Short: "Copy the calls database from SQLite to PostgreSQL, or back",
 		Long: `Copies all rows into a database that has none, reads them back, and compares each with the source. If anything fails, the target stays as
-it was. The source is never changed. Stop the node that keeps the SQLite file first; out of PostgreSQL, stop all nodes.
+it was. The source is never changed. Stop all nodes first, and the SQLite database's leader last: copy there.
 
 With --config, the source is that node's SQLite file, and the target its calls.database. Other users of the machine can see a password in a
 flag, so put the URL into MERIDIAN_CALLS_DATABASE, or the password into PGPASSWORD.`,
@@ -67,7 +68,7 @@ flag, so put the URL into MERIDIAN_CALLS_DATABASE, or the password into PGPASSWO
 			return copyCalls(cmd, source, target)
 		},
 	}
-	cmd.Flags().StringVarP(&config, "config", "c", "", "configuration file of the node that keeps the SQLite file")
+	cmd.Flags().StringVarP(&config, "config", "c", "", "configuration file of the node that has led the SQLite database")
 	cmd.Flags().StringVar(&from, "from", "", "SQLite file or URL of PostgreSQL (default: the SQLite file of --config)")
 	cmd.Flags().StringVar(&to, "to", "", "URL of PostgreSQL or SQLite file (default: MERIDIAN_CALLS_DATABASE, else calls.database of --config)")
 	return cmd
@@ -107,6 +108,11 @@ func copyCalls(cmd *cobra.Command, source, target sqldb.Config) error {
 			return fmt.Errorf("a node is running with %s, and what it writes from now on would be lost: stop it, and copy then", c.File)
 		}
 	}
+	if source.File != "" {
+		if err := db.CheckLast(source.File); err != nil {
+			return err
+		}
+	}
 	if source.Postgres == target.Postgres && source.File == target.File {
 		return cli.UsageError("--from and --to are the same database")
 	}
@@ -134,6 +140,9 @@ func copyCalls(cmd *cobra.Command, source, target sqldb.Config) error {
 		return fmt.Errorf("nothing was copied to %s: %w", nameDatabase(target), err)
 	}
 	if ofNode {
+		if err := sqldb.Impose(cmd.Context(), target.File); err != nil {
+			return err
+		}
 		if err := disk.GiveToOwner(filepath.Dir(target.File), holder.DataDir); err != nil {
 			return fmt.Errorf("%s is whole, but the node cannot read it: %w", target.File, err)
 		}

@@ -15,7 +15,7 @@ func newNewDatabaseCommand() *cobra.Command {
 		Long: `A mesh that has had a calls database does not replace a missing one by itself, so that no users, blocks and history vanish unnoticed.
 If you have no backup, this command creates an empty one. Running nodes use it within seconds. It never changes a database that exists.
 
-Run it as the user of the node. With SQLite that must be the node that keeps the file, and with PostgreSQL any node.`,
+Run it on any node, as its user. With SQLite, the mesh ignores the new file if a node still has a copy.`,
 		Example: "  runuser -u meridian -- meridian new-database --config /etc/meridian/meridian.yaml",
 		Args:    cli.Takes("config"),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -85,7 +85,10 @@ func (s *meshStatus) healthLines() (lines []string) {
 }
 
 func dutiesText(d api.NodeDuties) string {
-	var duties []string
+	if d.Holds != "" {
+		return d.Holds
+	}
+	var duties []string // Release 0.4 has no words for them.
 	if d.Database {
 		duties = append(duties, "the calls database")
 	}

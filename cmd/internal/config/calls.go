@@ -9,9 +9,9 @@ import (
 )
 
 type callsSection struct {
-	// The URL of a PostgreSQL database: `postgres://user:password@host:5432/meridian`. Default: an SQLite file in `data_dir` of one node.
+	// The URL of a PostgreSQL database: `postgres://user:password@host:5432/meridian`. Default: SQLite, replicated over three or five nodes.
 	Database string `yaml:"database"`
-	// The ID of the node that keeps the SQLite file. Default: the mesh chooses one, and remembers it.
+	// The ID of a node in whose region all copies of the SQLite database stay. Default: any regions.
 	DatabaseNode string `yaml:"database_node"`
 	// How long a call rings, from 1s to 5m.
 	RingFor *Duration `yaml:"ring_for"`

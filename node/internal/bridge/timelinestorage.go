@@ -25,16 +25,18 @@ func NewTimelineStorage(cfg journal.Config, nodes *cluster.Cluster, database *db
 
 // Inside is journal.Deps.Inside.
 func (ts *TimelineStorage) Inside(pin mesh.Pin) (bool, error) {
-	switch host := ts.db.TimelinesNode(); {
-	case host == "":
+	if ts.db.IsPostgres() {
 		return pin.Allows(ts.cfg.DatabaseRegion), nil
-	case ts.cluster.Inside(pin, host):
-		return true, nil
-	case ts.cluster.Outside(pin, host):
-		return false, nil
-	default:
-		return false, fmt.Errorf("node %s keeps the database, and is not in the mesh", host)
 	}
+	var err error
+	for _, node := range ts.db.Holders() {
+		if ts.cluster.Outside(pin, node) {
+			return false, nil
+		} else if !ts.cluster.Inside(pin, node) {
+			err = fmt.Errorf("node %s keeps the database, and is not in the mesh", node)
+		}
+	}
+	return err == nil, err
 }
 
 // WhyNotStored is api.Deps.SessionsNotStored.
@@ -47,17 +49,19 @@ func (ts *TimelineStorage) WhyNotStored(s *project.Settings) string {
 		return ""
 	}
 	hint := "if it is inside, name its region in sessions.database_region"
-	if host := ts.db.TimelinesNode(); host != "" {
-		hint = fmt.Sprintf("add the region of node %s, which keeps it", host)
+	for _, node := range ts.db.Holders() {
+		if ts.cluster.Outside(pin, node) {
+			hint = fmt.Sprintf("node %s keeps it, so add its region, or name a node inside in calls.database_node", node)
+		}
 	}
 	return "the project's timelines are not stored, " +
 		"because the database is outside the regions to which it is pinned: " + hint
 }
 
-// Expires is journal.Deps.Expires. It chooses the node with the SQLite file, or any one with PostgreSQL.
+// Expires is journal.Deps.Expires. It chooses the leader of the embedded database, or any one with PostgreSQL.
 func (ts *TimelineStorage) Expires() bool {
-	if host := ts.db.TimelinesNode(); host != "" {
-		return host == ts.cluster.Self()
+	if !ts.db.IsPostgres() {
+		return ts.db.Maintains()
 	}
 	return ts.cluster.Homes("sessions", 1)[0] == ts.cluster.Self()
 }

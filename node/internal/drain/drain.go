@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/cluster/db"
@@ -38,10 +39,8 @@ const (
 	// several at once, and they would leave their webhooks, calls and usage with each other.
 	announceTime = 3 * time.Second
 
-	// The node with the database waits noticeTime to learn that the whole mesh stops, and then up to lastWritesTime for
-	// the others.
-	noticeTime     = time.Second
-	lastWritesTime = 5 * time.Second
+	// noticeTime is how long a voter of the database waits to learn that the whole mesh stops.
+	noticeTime = time.Second
 )
 
 // DrainerDeps has what NewDrainer builds on.
@@ -101,7 +100,7 @@ func (d *Drainer) Start(within time.Duration) {
 // unmovedData describes the data of which this node has the only copy. It is empty if there is none.
 func (d *Drainer) unmovedData() string {
 	var what []string
-	if _, err := os.Stat(filepath.Join(d.cfg.DatabaseDir, "calls.db")); err == nil && d.deps.DB.Host() == d.cfg.Node {
+	if slices.Equal(d.deps.DB.Status().Copies, []mesh.NodeID{d.cfg.Node}) {
 		what = append(what, "the calls database (in "+d.cfg.DatabaseDir+"; without this node, only connected devices ring)")
 	}
 	if files, _ := os.ReadDir(d.cfg.RecordingsDir); len(files) > 0 { // there is no folder before the first recording
@@ -150,7 +149,7 @@ func (d *Drainer) BeforeStop() {
 	if !d.Status().Draining {
 		d.Start(d.cfg.Deadline)
 	}
-	defer d.stopLast(time.Now())
+	defer d.awaitNotice(time.Now())
 	defer d.handOverSeat(time.Now().Add(seatTimeout))
 	for {
 		s := d.Status()
@@ -169,29 +168,26 @@ func (d *Drainer) BeforeStop() {
 	}
 }
 
-// stopLast keeps the database of this node reachable while all other nodes stop, so that they can write their last
+// awaitNotice lets a voter of the database find out whether all other nodes stop too. It then stays for their last
 // timelines.
-func (d *Drainer) stopLast(began time.Time) {
+func (d *Drainer) awaitNotice(began time.Time) {
 	hasClients := func(m mesh.NodeInfo) bool {
 		return m.ID != d.cfg.Node && m.Load.Participants > 0 && d.deps.Cluster.Alive(m.ID)
 	}
-	if d.deps.DB.TimelinesNode() != d.cfg.Node || !slices.ContainsFunc(d.deps.Gossip.Members(), hasClients) {
-		return
-	}
-	time.Sleep(noticeTime - time.Since(began))
-	deadline := time.Now().Add(lastWritesTime)
-	for time.Now().Before(deadline) && d.Status().Refuges == 0 &&
-		slices.ContainsFunc(d.deps.Cluster.Others(), d.deps.Cluster.Alive) {
-		time.Sleep(20 * time.Millisecond)
+	if slices.Contains(d.deps.DB.Status().Voters, d.cfg.Node) && slices.ContainsFunc(d.deps.Gossip.Members(), hasClients) {
+		time.Sleep(noticeTime - time.Since(began))
 	}
 }
 
-// handOverSeat waits until the Raft group can do without this node. After a drain that outlasted the deadline, it only
+// handOverSeat waits until the Raft groups can do without this node. After a drain that outlasted the deadline, it only
 // has to ask.
 func (d *Drainer) handOverSeat(deadline time.Time) {
 	ctx, cancel := context.WithTimeout(context.Background(), max(time.Until(deadline), 2*handOverTimeout))
 	defer cancel()
-	if err := d.deps.Raft.HandOver(ctx); err != nil {
+	var seats errgroup.Group
+	seats.Go(func() error { return d.deps.Raft.HandOver(ctx) })
+	seats.Go(func() error { return d.deps.DB.HandOver(ctx) })
+	if err := seats.Wait(); err != nil {
 		d.log.Warn("this node stops without having passed on its Raft seat: the mesh may need its data folder again",
 			"err", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/cluster/pki"
 	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/geo"
@@ -37,6 +38,7 @@ type DiagnosticsDeps struct {
 	Gossip     *gossip.Gossip
 	Raft       *raft.Ownership
 	Registry   *registry.Registry
+	DB         *db.DB
 	Calls      *calls.Service
 	Sessions   *journal.Journal
 	Geo        *geo.File
@@ -139,20 +141,18 @@ func (d *Diagnostics) Warnings(now time.Time) (list []warnings.Warning) {
 	if text := d.deps.Proxies.Warning(now); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Proxy, Text: text})
 	}
-	if db := d.deps.Calls.Database(); d.isLostForGood(db.Node) {
+	if state := d.deps.Calls.Database(); d.areLostForGood(d.deps.DB.Status().Copies) {
 		text := fmt.Sprintf("the calls database was on node %s, which is revoked, and %d calls wait for it: "+
-			"set calls.database_node to another node on all nodes, run 'meridian restore FILE --only database' there, "+
-			"and restart them one at a time; without a backup, run 'meridian new-database' there after the restarts; "+
-			"see docs/runbook/no-leader.md first",
-			db.Node, db.Waiting)
+			"run 'meridian restore FILE --only database' on another node, or without a backup 'meridian new-database'; "+
+			"see docs/runbook/no-leader.md first", state.Node, state.Waiting)
 		list = append(list, warnings.Warning{About: warnings.CallsDatabase, Text: text, Urgent: true})
-	} else if db.Problem != "" {
+	} else if state.Problem != "" {
 		text := fmt.Sprintf("the calls database is not available, and %d calls wait for it; "+
-			"users who are not connected do not ring, and links cannot be made: %s", db.Waiting, db.Problem)
+			"users who are not connected do not ring, and links cannot be made: %s", state.Waiting, state.Problem)
 		list = append(list, warnings.Warning{About: warnings.CallsDatabase, Text: text, Urgent: true})
-	} else if host, _ := d.deps.Gossip.Lookup(db.Node); host.Ephemeral {
+	} else if host, _ := d.deps.Gossip.Lookup(state.Node); host.Ephemeral && len(d.deps.DB.Status().Copies) == 1 {
 		text := fmt.Sprintf("the calls database is on the ephemeral node %s, and ends with it: "+
-			"restore a backup on a fixed node, or move to PostgreSQL", db.Node)
+			"add fixed nodes, or move to PostgreSQL", state.Node)
 		list = append(list, warnings.Warning{About: warnings.CallsDatabase, Text: text})
 	}
 	if text := d.deps.Sessions.Problem(now); text != "" {
@@ -167,10 +167,12 @@ func (d *Diagnostics) Warnings(now time.Time) (list []warnings.Warning) {
 	return list
 }
 
-// isLostForGood reports whether a node is revoked, and has not joined anew. id may be empty.
-func (d *Diagnostics) isLostForGood(id mesh.NodeID) bool {
-	_, member := d.deps.Gossip.Lookup(id)
-	return !member && d.deps.Revoked(id)
+// areLostForGood reports whether there are some nodes, and each is revoked and has not joined anew.
+func (d *Diagnostics) areLostForGood(nodes []mesh.NodeID) bool {
+	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(id mesh.NodeID) bool {
+		_, member := d.deps.Gossip.Lookup(id)
+		return member || !d.deps.Revoked(id)
+	})
 }
 
 // ProjectWarnings is api.Deps.ProjectWarnings. Such settings are not refused, because a region or a database may be

@@ -2,7 +2,9 @@ package status
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -16,39 +18,73 @@ func (sr *Reporter) redundancy() *api.Redundancy {
 		}
 	}
 	absent := slices.DeleteFunc(sr.deps.Gossip.Absent(), func(p gossip.Peer) bool { return sr.deps.Revoked(p.Node) })
-	return redundancyOf(live, absent, sr.deps.Raft.Status().Voters, sr.deps.DB.Host())
+	return redundancyOf(live, absent, sr.deps.Raft.Status().Voters, sr.deps.DB.Status())
 }
 
 func redundancyOf(
-	live []mesh.NodeInfo, absent []gossip.Peer, voters []mesh.NodeID, database mesh.NodeID,
+	live []mesh.NodeInfo, absent []gossip.Peer, voters []mesh.NodeID, database db.Status,
 ) *api.Redundancy {
-	var votes, issuers int
+	var issuers int
 	for _, m := range live {
-		if slices.Contains(voters, m.ID) {
-			votes++
-		}
 		if m.Issuer {
 			issuers++
 		}
 	}
+	behind := func(m mesh.NodeInfo) bool { return slices.Contains(database.Behind, m.ID) }
+	spare := spareVotes(live, voters)
+	spareCopies := spareVotes(slices.DeleteFunc(slices.Clone(live), behind), database.Voters)
 	r := &api.Redundancy{
-		FailureTolerance: max(0, votes-len(voters)/2-1), Missing: []api.NodeDuties{},
-		SinglePointsOfFailure: []api.NodeDuties{},
+		FailureTolerance: max(0, spare), Missing: []api.NodeDuties{}, SinglePointsOfFailure: []api.NodeDuties{},
 	}
 	for _, m := range live {
-		d := api.NodeDuties{Node: m.ID, Database: m.ID == database, Issuer: m.Issuer && issuers == 1}
-		if d.Database || d.Issuer {
+		d := api.NodeDuties{
+			Node: m.ID, Database: spareCopies <= 0 && slices.Contains(database.Voters, m.ID) && !behind(m),
+			Issuer: m.Issuer && issuers == 1, Quorum: spare == 0 && slices.Contains(voters, m.ID),
+		}
+		if d.Holds = holdings(d, database); d.Holds != "" {
 			r.SinglePointsOfFailure = append(r.SinglePointsOfFailure, d)
 		}
 	}
 	for _, p := range absent {
 		d := api.NodeDuties{
-			Node: p.Node, LastSeen: p.Seen, Ephemeral: p.Ephemeral, Database: p.Node == database,
-			Issuer: p.Issuer && issuers == 0,
+			Node: p.Node, LastSeen: p.Seen, Ephemeral: p.Ephemeral, Issuer: p.Issuer && issuers == 0,
+			Database: spareCopies < 0 && slices.Contains(database.Voters, p.Node),
 		}
-		if !p.Ephemeral || d.Database || d.Issuer || slices.Contains(voters, p.Node) {
+		if d.Holds = holdings(d, database); !p.Ephemeral || d.Holds != "" || slices.Contains(voters, p.Node) {
 			r.Missing = append(r.Missing, d)
 		}
 	}
 	return r
+}
+
+// spareVotes returns how many more voters can fail. It is negative if they have no majority.
+func spareVotes(live []mesh.NodeInfo, voters []mesh.NodeID) int {
+	spare := -len(voters)/2 - 1
+	for _, m := range live {
+		if slices.Contains(voters, m.ID) {
+			spare++
+		}
+	}
+	return spare
+}
+
+// holdings returns api.NodeDuties.Holds.
+func holdings(d api.NodeDuties, database db.Status) string {
+	var all []string
+	if d.Quorum {
+		all = append(all, "a vote that the quorum needs")
+	}
+	switch {
+	case !d.Database:
+	case len(database.Voters) > 1:
+		all = append(all, "a vote that the calls database needs")
+	case database.Standby:
+		all = append(all, "the calls database (the second node's copy may lack its last writes)")
+	default:
+		all = append(all, "the only copy of the calls database")
+	}
+	if d.Issuer {
+		all = append(all, "the intermediate CA that admits nodes and renews their certificates")
+	}
+	return strings.Join(all, " and ")
 }

@@ -77,6 +77,9 @@ func (sr *Reporter) Status(context.Context) api.Status {
 		Rooms:      sr.roomStatuses(),
 		Redundancy: sr.redundancy(),
 	}
+	if d := sr.deps.DB.Status(); d.Leader != "" {
+		s.Database = &api.DatabaseStatus{Leader: d.Leader, Voters: d.Voters, Copies: d.Copies}
+	}
 	for _, l := range sr.deps.Cascade.Links() {
 		s.Links = append(s.Links, sr.linkStatus(l))
 	}

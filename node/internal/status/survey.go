@@ -60,6 +60,7 @@ func (sr *Reporter) MeshView(ctx context.Context, room mesh.RoomName) (api.Mesh,
 	}
 	r := sr.redundancy()
 	m.Drift, m.Missing, m.FailureTolerance = findDrift(shared), sr.missingNodes(r), r.FailureTolerance
+	m.SinglePointsOfFailure = r.SinglePointsOfFailure
 	return m, nil
 }
 

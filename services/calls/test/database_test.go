@@ -29,7 +29,7 @@ func TestDatabaseOnAnotherContinent(t *testing.T) {
 	const rtt = 250 * time.Millisecond
 	database := testdb.Postgres(t)
 	// Virtual time stands still while a node waits for a lock in PostgreSQL, so the nodes must not migrate at once.
-	require.NoError(t, db.Create(t.Context(), db.Config{Postgres: database, Dir: t.TempDir()}, "a"))
+	require.NoError(t, db.Create(t.Context(), db.Config{Postgres: database, Dir: t.TempDir()}))
 	testbubble.Run(t, func(t *testing.T) {
 		far := &testdb.Distance{RTT: rtt}
 		m := newClusterDialling(t, far.Dial, ringFor(3), func(c *calls.Config) { c.Database = database })
@@ -73,7 +73,7 @@ func TestDatabaseOnAnotherContinent(t *testing.T) {
 
 func TestIdleNodesNoticeThatPostgresIsLost(t *testing.T) {
 	database := testdb.Postgres(t)
-	require.NoError(t, db.Create(t.Context(), db.Config{Postgres: database, Dir: t.TempDir()}, "a"))
+	require.NoError(t, db.Create(t.Context(), db.Config{Postgres: database, Dir: t.TempDir()}))
 	testbubble.Run(t, func(t *testing.T) {
 		var down atomic.Bool
 		m := newClusterDialling(t, func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -160,7 +160,7 @@ func TestKeeperReturnsWithAnEmptyDisk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBothMeshes(t, func(t *testing.T) {
 				m := newCluster(t, configure)
-				require.ErrorContains(t, db.Create(t.Context(), m.databaseIn(m.a.dir), "a"), "not missing")
+				require.ErrorContains(t, db.Create(t.Context(), m.databaseIn(m.a.dir)), "not missing")
 				for _, n := range m.all() {
 					n.kill()
 				}
@@ -180,8 +180,7 @@ func TestKeeperReturnsWithAnEmptyDisk(t *testing.T) {
 				m.c.as("bob").act(c.ID, "decline")
 				require.NoFileExists(t, filepath.Join(m.a.dir, "calls.db"))
 
-				require.ErrorContains(t, db.Create(t.Context(), m.databaseIn(m.b.dir), "b"), "node a keeps")
-				require.NoError(t, db.Create(t.Context(), m.databaseIn(m.a.dir), "a"))
+				require.NoError(t, db.Create(t.Context(), m.databaseIn(m.a.dir)))
 				eventually(t, "the waiting call is stored", func() bool { return m.b.Database().Waiting == 0 && m.b.Database().Problem == "" })
 				m.b.as("").refused(404, "no_user", "GET", "/v1/users/first", "")
 			})
@@ -197,7 +196,7 @@ func TestDatabaseAvoidsEphemeralNodes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			testbubble.Run(t, func(t *testing.T) {
 				m := emptyCluster(t, nil)
-				m.mesh.Ephemeral = c.ephemeral
+				m.mesh.Ephemeral, m.replicated = c.ephemeral, true
 				for _, id := range []mesh.NodeID{"a", "b", "c"} {
 					m.start(id, t.TempDir())
 				}
@@ -216,15 +215,8 @@ func TestOtherWaysToLoseTheDatabase(t *testing.T) {
 		before string
 		lose   func(*cluster)
 	}{
-		"the file is removed": {"", func(m *cluster) { require.NoError(m.t, os.Remove(filepath.Join(m.a.dir, "calls.db"))) }},
-		"the file is emptied": {"", func(m *cluster) { require.NoError(m.t, os.Truncate(filepath.Join(m.a.dir, "calls.db"), 0)) }},
-		"the mesh was of an earlier release": {"", func(m *cluster) {
-			for _, n := range []*node{m.b, m.c} {
-				require.NoError(m.t, os.Remove(filepath.Join(n.dir, "had-database")))
-			}
-			m.a.dir = m.t.TempDir()
-		}},
-		"another node is named":      {"", func(m *cluster) { m.cfg.DatabaseNode = "b" }},
+		"the file is removed":        {"", func(m *cluster) { require.NoError(m.t, os.Remove(filepath.Join(m.a.dir, "calls.db"))) }},
+		"the file is emptied":        {"", func(m *cluster) { require.NoError(m.t, os.Truncate(filepath.Join(m.a.dir, "calls.db"), 0)) }},
 		"PostgreSQL is empty":        {first, func(m *cluster) { m.cfg.Database = second }},
 		"calls.database is left out": {first, func(m *cluster) { m.cfg.Database = "" }},
 	} {

@@ -110,7 +110,7 @@ func TestMeshAdoptsNoDatabaseOfALoneFounder(t *testing.T) {
 				require.Contains(t, []int{404, 503}, n.as("bob").do("POST", "/v1/calls", `{"to":["carol"]}`).status)
 			}
 			phone.quiet()
-			require.NoError(t, db.Create(t.Context(), m.databaseIn(m.a.dir), "a"))
+			require.NoError(t, db.Create(t.Context(), m.databaseIn(m.a.dir)))
 			m.b.as("carol").block("bob")
 			time.Sleep(5 * time.Minute)
 			require.Len(t, m.b.as("alice").history(), 1, "the call that the founder has acknowledged")
@@ -139,6 +139,7 @@ func TestStaleCopyOfTheDatabaseIsRefused(t *testing.T) {
 				time.Sleep(5 * time.Second)
 				stale := m.a.copyDisk()
 				write(m)
+				time.Sleep(2 * time.Second)
 				crash(m.a)
 				m.a = m.start("a", stale)
 				time.Sleep(5 * time.Second)
@@ -213,14 +214,12 @@ func TestRingIsRefusedWhereNobodyKnowsTheBlocks(t *testing.T) {
 func TestRestrictionNeedsAQuorum(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := newCluster(t)
-		for _, n := range []*node{m.a, m.c} {
-			n.process.NoQuorum.Store(true)
-			for range 2 {
-				m.c.as("carol").refused(503, "unavailable", "PUT", "/v1/users/me", `{"blocked":["bob"]}`)
-			}
-			m.c.as("carol").ok("PUT", "/v1/users/me", `{"name":"Carol"}`)
-			n.process.NoQuorum.Store(false)
+		m.c.process.NoQuorum.Store(true)
+		for range 2 {
+			m.c.as("carol").refused(503, "unavailable", "PUT", "/v1/users/me", `{"blocked":["bob"]}`)
 		}
+		m.c.as("carol").ok("PUT", "/v1/users/me", `{"name":"Carol"}`)
+		m.c.process.NoQuorum.Store(false)
 		m.c.as("carol").block("bob")
 	})
 }

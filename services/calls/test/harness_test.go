@@ -1,6 +1,7 @@
 package test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"log/slog"
@@ -47,7 +48,8 @@ func keys() token.Keys { return token.Keys{"app": secret} }
 // inBothMeshes runs a scenario with three nodes. If TestScenariosWithNineNodes lists it, that runs it with nine, of which most know nothing of a call.
 func inBothMeshes(t *testing.T, scenario func(t *testing.T)) { testbubble.Run(t, scenario) }
 
-// cluster is a mesh of the nodes a, b and c, and perhaps more. Node a keeps the SQLite file.
+// cluster is a mesh of the nodes a, b and c, and perhaps more. Each is a region. Node a has the only copy of the
+// database, so that a test can take that away.
 type cluster struct {
 	t       *testing.T
 	cfg     calls.Config
@@ -64,6 +66,8 @@ type cluster struct {
 	tenants tenants
 	mesh    *clustertest.Mesh
 	delay   func(a, b mesh.NodeID) testnet.Link // If it is nil, all paths take oneWay.
+
+	replicated bool // the database has copies in all regions
 
 	mu      sync.Mutex
 	nodes   map[mesh.NodeID]*node
@@ -122,6 +126,7 @@ func startCluster(t *testing.T, dial dialer, change ...func(*calls.Config)) *clu
 
 func emptyCluster(t *testing.T, dial dialer, change ...func(*calls.Config)) *cluster {
 	m := &cluster{t: t, mesh: clustertest.New(t), dial: dial, cfg: calls.DefaultConfig(), nodes: map[mesh.NodeID]*node{}, pushed: make(chan testpush.Delivery, 100)}
+	m.mesh.Regions = map[mesh.NodeID]mesh.Region{}
 	m.tenants.rooms, m.tenants.pushes = map[mesh.Project]*rooms{}, map[mesh.Project]int{}
 	service := testbubble.Serve(t, &m.push)
 	m.push.Origin, m.push.Deliver = service.URL, func(d testpush.Delivery) { m.pushed <- d }
@@ -152,6 +157,7 @@ func (m *cluster) add(id mesh.NodeID, process *clustertest.Node) *clustertest.No
 }
 
 func (m *cluster) start(id mesh.NodeID, dir string, before ...func(*node)) *node {
+	m.mesh.Regions[id] = cmp.Or(m.mesh.Regions[id], mesh.Region(id))
 	n := &node{cluster: m, id: id, dir: dir, projects: project.NewTable(), metrics: prometheus.NewRegistry(), process: m.add(id, m.mesh.Add(id))}
 	for _, f := range before {
 		f(n)
@@ -210,7 +216,11 @@ func (m *cluster) start(id mesh.NodeID, dir string, before ...func(*node)) *node
 }
 
 func (m *cluster) databaseIn(dir string) db.Config {
-	return db.Config{Postgres: m.cfg.Database, Node: m.cfg.DatabaseNode, Dir: dir}
+	cfg := db.Config{Postgres: m.cfg.Database, Node: m.cfg.DatabaseNode, Dir: dir}
+	if cfg.Node == "" && !m.replicated {
+		cfg.Regions = "a"
+	}
+	return cfg
 }
 
 // all returns the latest process of each node, a last.

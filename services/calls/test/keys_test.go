@@ -234,9 +234,8 @@ func TestNoKeyIsStored(t *testing.T) {
 		files, err := filepath.Glob(filepath.Join(m.a.dir, "*"))
 		require.NoError(t, err)
 		var disk []byte
-		for _, name := range files {
-			b, err := os.ReadFile(name)
-			require.NoError(t, err)
+		for _, name := range append(files, filepath.Join(m.a.dir, "raft", "raft.db")) {
+			b, _ := os.ReadFile(name) // One is a folder.
 			disk = append(disk, b...)
 		}
 		require.True(t, bytes.Contains(disk, []byte(`"room":"call-`+id)))

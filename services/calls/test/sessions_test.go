@@ -2,7 +2,6 @@ package test
 
 import (
 	"fmt"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/services/calls"
 	"github.com/meridian-sfu/meridian/test/support/testbubble"
-	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // timelineOf returns a session that begins now, with a sample in each of two blocks.
@@ -46,48 +44,13 @@ func roomsOnly(t *testing.T) *cluster {
 	m := startCluster(t, nil)
 	time.Sleep(time.Second)
 	require.Empty(t, m.c.visitors())
-	require.NoFileExists(t, filepath.Join(m.a.dir, "interim.db"))
+	require.True(t, m.c.db.Unplaced(), "reading founds no database")
 	require.NoError(t, m.c.write(timelineOf("bob")))
 	time.Sleep(time.Second)
 	return m
 }
 
-func (m *cluster) requireNoDatabase() {
-	m.t.Helper()
-	for _, n := range m.all() {
-		require.Equal(m.t, calls.DatabaseStatus{Engine: "sqlite"}, n.Database())
-		for _, file := range []string{"calls.db", "keeper.json", "had-database"} {
-			require.NoFileExists(m.t, filepath.Join(n.dir, file))
-		}
-	}
-}
-
-func TestTimelinesOutlastRestartsWithoutADatabase(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := roomsOnly(t)
-		for _, n := range m.all() {
-			n.kill()
-		}
-		m.b, m.c = m.start("b", m.b.dir), m.start("c", m.c.dir)
-		time.Sleep(time.Minute)
-		require.ErrorContains(t, m.c.write(timelineOf("carol")), "node a keeps the timelines")
-		m.a = m.start("a", m.a.dir)
-		first := m.start("0", t.TempDir())
-		time.Sleep(10 * time.Second)
-		require.NoError(t, first.write(timelineOf("carol")))
-		require.Equal(t, []string{"carol", "bob"}, m.b.visitors())
-		m.requireNoDatabase()
-
-		first.as("").ok("PUT", "/v1/users/first", "")
-		require.Equal(t, mesh.NodeID("a"), first.Database().Node, "the node with the timelines, although it is no longer the first by name")
-		time.Sleep(2 * time.Second)
-		require.Equal(t, []string{"carol", "bob"}, m.b.visitors())
-		left, _ := filepath.Glob(filepath.Join(m.a.dir, "interim.db*"))
-		require.Empty(t, left)
-	})
-}
-
-func TestProjectsTimelinesAreDeletedWithoutADatabase(t *testing.T) {
+func TestProjectsTimelinesAreDeleted(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m, eve := roomsOnly(t), timelineOf("eve")
 		eve.Room = mesh.Project("shop").Room("standup")
@@ -99,58 +62,6 @@ func TestProjectsTimelinesAreDeletedWithoutADatabase(t *testing.T) {
 			require.Len(t, got.Parts, want)
 		}
 		require.Equal(t, []string{"bob"}, m.c.visitors())
-		m.requireNoDatabase()
-	})
-}
-
-func TestLossOfTheInterimKeeperCostsOnlyTimelines(t *testing.T) {
-	testneed.SlowWithRace(t)
-	t.Run("it is replaced", func(t *testing.T) {
-		testbubble.Run(t, func(t *testing.T) {
-			m := roomsOnly(t)
-			m.a.kill()
-			time.Sleep(11 * time.Minute)
-			require.NoError(t, m.c.write(timelineOf("carol")))
-			m.a = m.start("a", m.a.dir)
-			time.Sleep(10 * time.Second)
-			require.Equal(t, []string{"carol"}, m.a.visitors())
-			require.NoFileExists(t, filepath.Join(m.a.dir, "interim.db"))
-			m.requireNoDatabase()
-		})
-	})
-	t.Run("it returns with an empty disk", func(t *testing.T) {
-		testbubble.Run(t, func(t *testing.T) {
-			m := roomsOnly(t)
-			m.a.kill()
-			m.a = m.start("a", t.TempDir())
-			time.Sleep(10 * time.Second)
-			require.NoError(t, m.c.write(timelineOf("carol")))
-			require.Equal(t, []string{"carol"}, m.b.visitors())
-			m.requireNoDatabase()
-		})
-	})
-	t.Run("calls begin while it is away", func(t *testing.T) {
-		testbubble.Run(t, func(t *testing.T) {
-			m := roomsOnly(t)
-			m.a.kill()
-			time.Sleep(10 * time.Second)
-			m.c.as("").ok("DELETE", "/v1/users/bob", "")
-			m.a = m.start("a", m.a.dir)
-			time.Sleep(10 * time.Second)
-			require.Empty(t, m.a.visitors())
-			require.NoFileExists(t, filepath.Join(m.a.dir, "interim.db"))
-		})
-	})
-	t.Run("a node that is cut off does not replace it", func(t *testing.T) {
-		testbubble.Run(t, func(t *testing.T) {
-			m := roomsOnly(t)
-			heal := m.b.cutOff()
-			time.Sleep(11 * time.Minute)
-			require.Error(t, m.b.write(timelineOf("carol")))
-			heal()
-			time.Sleep(time.Minute)
-			require.Equal(t, []string{"bob"}, m.b.visitors())
-		})
 	})
 }
 

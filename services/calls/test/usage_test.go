@@ -16,7 +16,7 @@ var someUsage = []sqldb.UsageRow{{
 
 func TestUsageGivesAMeshItsDatabase(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
-		m := roomsOnly(t)
+		m := startCluster(t, nil)
 		require.True(t, m.b.db.Unplaced())
 		_, err := m.b.db.Usage(t.Context(), &sqldb.UsageRequest{Write: someUsage})
 		require.NoError(t, err)

@@ -27,7 +27,7 @@ func onBothEngines(t *testing.T, scenario func(*testing.T, *cluster)) {
 	})
 	t.Run("postgres", func(t *testing.T) {
 		database := testdb.Postgres(t)
-		require.NoError(t, db.Create(t.Context(), db.Config{Postgres: database, Dir: t.TempDir()}, "a"))
+		require.NoError(t, db.Create(t.Context(), db.Config{Postgres: database, Dir: t.TempDir()}))
 		testbubble.Run(t, func(t *testing.T) {
 			// Without an RTT, because virtual time stands still while a node waits for a lock.
 			near := new(testdb.Distance)

@@ -144,7 +144,8 @@ function Overview({ mesh, token, project, room, ready, onRoom }: { mesh: Mesh; t
         <Suspense fallback={<div className="map-frame" />}><WorldMap mesh={mesh} places={clients.places} paths={picture?.paths} /></Suspense>
         <p className="console-hint">
           {picture ? `Shown bold: the paths of “${asText(room)}”. ` : ''}Reported by {mesh.asked}; {mesh.leader ? `${mesh.leader} is the Raft leader` : 'Raft has no leader: calls continue, new rooms are provisional'}.
-          {mesh.tolerance && ` Failure tolerance: ${mesh.tolerance}.`}{' '}
+          {mesh.tolerance && ` Failure tolerance: ${mesh.tolerance}.`}
+          {mesh.singlePoints.map((text) => ` Single point of failure: ${text}.`)}{' '}
           The tables below have the same data as the map.
         </p>
         {clients.attributions.map((text) => <Attribution key={text} text={text} />)}

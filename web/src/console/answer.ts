@@ -119,6 +119,7 @@ export interface Answer {
   missing?: MissingNode[]
   /** How many more voters can fail without the loss of the quorum. Release 0.4 does not say. */
   failure_tolerance?: number
+  single_points_of_failure?: { node: string; holds: string }[]
 }
 
 export interface MissingNode {

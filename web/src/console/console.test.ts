@@ -153,6 +153,13 @@ describe('names chosen by users', () => {
   ])('puts %j in quotes', (name, shown) => expect(asText(name)).toBe(shown))
 })
 
+it('names the nodes whose loss would cost something', () => {
+  expect(meshOf({
+    node: 'a', time: '', nodes: [], views: [], ownership: { leader: 'a', term: 1, voters: [] },
+    single_points_of_failure: [{ node: 'a', holds: 'the only copy of the calls database' }],
+  }).singlePoints).toEqual(['a has the only copy of the calls database'])
+})
+
 it('says the failure tolerance while there is a leader', () => {
   const of = (leader: string, failure_tolerance?: number) => meshOf({
     node: 'a', time: '', nodes: [], views: [], ownership: { leader, term: 1, voters: [] }, failure_tolerance,

@@ -58,6 +58,8 @@ export interface Mesh {
   voters: string[]
   /** In the words of `meridian status`; undefined without a leader. */
   tolerance?: string
+  /** What the loss of a node would cost, for each one whose loss would cost something. */
+  singlePoints: string[]
   nodes: MeshNode[]
   links: MeshLink[]
   rooms: MeshRoom[]
@@ -83,6 +85,7 @@ export function meshOf(answer: Answer, before?: Mesh): Mesh {
     leader: answer.ownership.leader,
     voters: answer.ownership.voters,
     tolerance: toleranceOf(answer),
+    singlePoints: (answer.single_points_of_failure ?? []).map(({ node, holds }) => `${node} has ${holds}`),
     nodes,
     links: linksOf(nodes),
     rooms: roomsOf(nodes),

@@ -87,7 +87,6 @@ func (r *run) hit(ctx context.Context, s Step, n *node) {
 		r.must(freeDisk(l.DataDir))
 	case StaleDisk:
 		r.kill(n)
-		r.copyDatabase(n.next.DataDir, n.stale)
 		n.next.DataDir = n.stale
 		wait.For(ctx, s.For)
 		r.repairLater(func() {
@@ -98,7 +97,7 @@ func (r *run) hit(ctx context.Context, s Step, n *node) {
 		})
 		return
 	default:
-		r.stop(ctx, s.Fault, n)
+		r.stop(s.Fault, n)
 		wait.For(ctx, s.For-time.Since(*l.stopped.Load()))
 		founds := s.Fault == EmptyDisk && n.slot == 0
 		n.alone.CompareAndSwap(false, founds)
@@ -110,21 +109,19 @@ func (r *run) hit(ctx context.Context, s Step, n *node) {
 }
 
 // stop ends a node's process, and prepares its next life.
-func (r *run) stop(ctx context.Context, f Fault, n *node) {
+func (r *run) stop(f Fault, n *node) {
 	if f == Crash || f == EmptyDisk {
 		r.kill(n)
 	} else {
 		r.terminate(n)
 		n.next.Previous = false
 	}
-	switch lost := n.next.DataDir; {
+	switch {
 	case (f == ScaleIn || f == Replace) && n.next.Autoscaled:
 		n.replaced++
 		n.next.ID, n.next.DataDir = mesh.NodeID(fmt.Sprint(slotName(n.slot), "-", n.replaced)), r.newDisk()
 	case f == EmptyDisk:
-		if n.next.DataDir = r.newDisk(); n.slot == 0 {
-			r.repairLater(func() { r.restoreDatabase(ctx, n, lost) })
-		}
+		n.next.DataDir = r.newDisk()
 	}
 }
 
@@ -146,16 +143,6 @@ func (r *run) awaitContact(ctx context.Context, n *node) {
 		}
 		r.send(ctx, n, r.asUser("early", http.MethodGet, "/v1/users/me", nil))
 	}
-}
-
-// restoreDatabase is an operator who notices the missing database, and has a backup of its last moment.
-func (r *run) restoreDatabase(ctx context.Context, n *node, backup string) {
-	r.until(ctx, wholeWithin, func() findings { return r.checkQuorum(ctx) })
-	wait.For(ctx, 10*time.Second)
-	r.terminate(n)
-	r.copyDatabase(backup, n.next.DataDir)
-	r.logf("the database is restored")
-	r.start(n)
 }
 
 func (r *run) repairLater(repair func()) { r.locked(func() { r.repairs = append(r.repairs, repair) }) }

@@ -88,7 +88,7 @@ func (s Schedule) overlapping(d dice) (episode []Step) {
 			step.For += 80 * time.Second // Voters are replaced meanwhile.
 		}
 		switch step.Fault {
-		case Crash, Drain, Pause, FullDisk: // one node, the database's, some or all
+		case Crash, Drain, Pause, FullDisk: // one node, the founder, some or all
 			step.Nodes = pick(d, step.Nodes, step.Nodes, step.Nodes, []int{0}, d.some(1+d.IntN(nodes), nodes), slots(0, nodes))
 		case Partition, OneWay, SlowLinks:
 			step.Nodes = d.some(1+d.IntN(max(1, nodes-1)), nodes)

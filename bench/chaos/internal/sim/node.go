@@ -2,7 +2,6 @@ package sim
 
 import (
 	"os"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 )
@@ -99,16 +98,4 @@ func (r *run) copyDisk(from string) string {
 	to := r.newDisk()
 	r.must(os.CopyFS(to, os.DirFS(from)))
 	return to
-}
-
-// copyDatabase replaces the SQLite file of one data directory with that of another.
-func (r *run) copyDatabase(from, to string) {
-	for _, suffix := range []string{"", "-journal", "-wal", "-shm"} {
-		name := filepath.Join("calls", "calls.db"+suffix)
-		r.must(os.RemoveAll(filepath.Join(to, name)))
-		if data, err := os.ReadFile(filepath.Join(from, name)); !os.IsNotExist(err) && r.must(err) { // #nosec G304 -- a file of the run
-			r.must(os.MkdirAll(filepath.Join(to, "calls"), 0o700))
-			r.must(os.WriteFile(filepath.Join(to, name), data, 0o600))
-		}
-	}
 }

@@ -16,7 +16,7 @@ const MaxNodes = 9
 //	seed 7, 3+1 nodes | 0s crash n3 20s; 8s empty-disk n1 5s | 0s scale-in n4 30s
 type Schedule struct {
 	Seed              uint64 // of the workload
-	Fixed, Autoscaled int    // the fixed nodes come first; n1 founds the mesh and has the database
+	Fixed, Autoscaled int    // the fixed nodes come first; n1 founds the mesh
 	Episodes          [][]Step
 }
 

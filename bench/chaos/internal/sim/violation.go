@@ -18,6 +18,7 @@ const (
 	ruleProject   Rule = "project"
 	ruleBlock     Rule = "block"
 	ruleSignIn    Rule = "sign-in"
+	ruleLink      Rule = "link"
 	ruleCall      Rule = "call"
 	ruleRecording Rule = "recording"
 	ruleWebhook   Rule = "webhook"

@@ -23,7 +23,7 @@ func (r *run) startWorkload(ctx context.Context, length time.Duration) (stop fun
 	episode, cancel := context.WithCancel(ctx)
 	stories := []func(*actor, context.Context){
 		(*actor).manageRoom, (*actor).meet, (*actor).rotateKey, (*actor).manageProject, (*actor).block, (*actor).call, (*actor).probeRights,
-		(*actor).signIn,
+		(*actor).signIn, (*actor).makeLink,
 	}
 	stream := r.names.Add(uint64(len(stories)))
 	var wg sync.WaitGroup

@@ -1,0 +1,298 @@
+package db
+
+import (
+	"bytes"
+	"cmp"
+	"database/sql"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
+)
+
+func (n *testNode) await(q op, want string) {
+	n.mesh.t.Helper()
+	n.mesh.eventually("the answer "+want, func() bool {
+		got, err := n.do(q)
+		return err == nil && got == want
+	})
+}
+
+func (n *testNode) awaitRefusal(text string) {
+	n.mesh.t.Helper()
+	n.mesh.eventually("the refusal "+text, func() bool {
+		_, err := n.do(op{Get: "first"})
+		require.Error(n.mesh.t, err)
+		return bytes.Contains([]byte(err.Error()), []byte(text))
+	})
+}
+
+func (n *testNode) aside(why string) []string {
+	files, _ := filepath.Glob(filepath.Join(n.dir, asideDir, "*-"+why+".db"))
+	return files
+}
+
+// restored returns a new folder with the rows of a dump.
+func restored(t *testing.T, dump string) string {
+	dir := t.TempDir()
+	_, err := sqldb.Load(t.Context(), sqldb.Config{File: filepath.Join(dir, databaseFile)}, func(w io.Writer) error {
+		_, err := io.WriteString(w, dump)
+		return err
+	})
+	require.NoError(t, err)
+	return dir
+}
+
+func TestSurvivorGoesOnOnceTheOthersAreAccountedFor(t *testing.T) {
+	for name, lose := range map[string]func(*testMesh, ...mesh.NodeID){
+		"revoked": (*testMesh).dismiss,
+		"back with empty disks": func(m *testMesh, ids ...mesh.NodeID) {
+			for _, id := range ids {
+				m.start(id, m.t.TempDir())
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testbubble.Run(t, func(t *testing.T) {
+				m := placedMesh(t, "a", "b", "c")
+				m.node("a").must(op{Put: "first", Value: "2"}) // The survivor has it only in its log.
+				m.node("a").kill()
+				m.node("b").kill()
+				time.Sleep(time.Minute)
+				m.node("c").awaitRefusal("waits for a and b")
+				lose(m, "a", "b")
+				m.node("c").await(op{Get: "first"}, "2")
+				m.node("c").must(op{Put: "second"})
+			})
+		})
+	}
+}
+
+func TestSecondOfTwoNodesHasACopy(t *testing.T) {
+	for name, disk := range map[string]func(n *testNode, old string) string{
+		"empty": func(n *testNode, _ string) string { return n.mesh.t.TempDir() },
+		"older": func(n *testNode, old string) string { // as after a snapshot of the whole disk, with the same inodes
+			require.NoError(n.mesh.t, filepath.Walk(old, func(path string, info os.FileInfo, err error) error {
+				if data, _ := os.ReadFile(path); err == nil && !info.IsDir() {
+					err = os.WriteFile(filepath.Join(n.dir, path[len(old):]), data, 0o600)
+				}
+				return err
+			}))
+			return n.dir
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testbubble.Run(t, func(t *testing.T) {
+				m := placedMesh(t, "a", "b")
+				time.Sleep(10 * time.Second)
+				want := Status{"a", []mesh.NodeID{"a"}, []mesh.NodeID{"a", "b"}, nil, true}
+				require.Equal(t, want, m.node("b").dbs[0].Status())
+				require.True(t, m.node("a").has("first"))
+				old, log := m.node("a").copyDisk(), filepath.Join(m.node("a").dir, logDir, "raft.db")
+				require.NoError(t, os.Link(log, log+".kept"))
+				m.node("b").must(op{Put: "first", Value: "2"})
+				time.Sleep(time.Second)
+				m.node("a").kill()
+				require.NoError(t, os.Rename(log+".kept", log))
+				m.start("a", disk(m.node("a"), old))
+				for began := time.Now(); time.Since(began) < 10*time.Second; time.Sleep(100 * time.Millisecond) {
+					got, _ := m.node("a").do(op{Get: "first"})
+					require.NotEqual(t, "1", got)
+				}
+				require.Equal(t, "2", m.node("a").must(op{Get: "first"}))
+			})
+		})
+	}
+}
+
+func TestLostDatabaseIsReplacedOnlyByAnOperator(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := placedMesh(t, "a", "b", "c")
+		backup := m.leader().rows()
+		wipe := func() {
+			for _, id := range []mesh.NodeID{"a", "b", "c"} {
+				m.node(id).kill()
+			}
+			for _, id := range []mesh.NodeID{"a", "b", "c"} {
+				m.start(id, t.TempDir())
+			}
+			m.node("b").awaitRefusal("the calls database is missing")
+		}
+		require.ErrorContains(t, Create(t.Context(), m.node("b").dbs[0].cfg), "not missing")
+		wipe()
+		require.NoError(t, Create(t.Context(), m.node("b").dbs[0].cfg))
+		m.node("c").await(op{Get: "first"}, "")
+		m.awaitCopies("a", "b", "c")
+		wipe()
+		m.start("other", restored(t, backup)).await(op{Get: "first"}, "1")
+		require.Equal(t, "1", m.node("a").must(op{Get: "first"}))
+	})
+}
+
+func TestBackupReplacesNoDatabaseThatIsLeft(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := placedMesh(t, "a", "b", "c")
+		backup := m.leader().rows()
+		m.node("a").must(op{Put: "first", Value: "2"})
+		for _, id := range []mesh.NodeID{"a", "b", "c"} {
+			m.node(id).kill()
+		}
+		m.start("a", restored(t, backup))
+		time.Sleep(10 * time.Second)
+		m.start("b", m.node("b").dir)
+		time.Sleep(10 * time.Second)
+		m.start("c", m.node("c").dir)
+		m.awaitCopies("a", "b", "c")
+		require.Equal(t, "2", m.node("a").must(op{Get: "first"}))
+		require.Len(t, m.node("a").aside(unneeded), 1)
+
+		// A node that reaches no other takes itself for the whole mesh, while the others run or are down.
+		for _, down := range [][]mesh.NodeID{{"a"}, {"a", "b", "c"}} {
+			for _, id := range down {
+				m.node(id).kill()
+			}
+			alone, dir := newMesh(t), restored(t, backup)
+			alone.start("a", dir).await(op{Get: "first"}, "1")
+			alone.node("a").kill()
+			for _, id := range down {
+				m.start(id, cmp.Or(dir, m.node(id).dir))
+				dir = ""
+				time.Sleep(30 * time.Second)
+			}
+			m.awaitCopies("a", "b", "c")
+			require.Equal(t, "2", m.node("a").must(op{Get: "first"}))
+		}
+	})
+}
+
+func TestOperatorRollsTheDatabaseBack(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := placedMesh(t, "a", "b", "c")
+		dir := restored(t, m.leader().rows())
+		m.node("a").must(op{Put: "first", Value: "2"})
+		require.NoError(t, sqldb.Impose(t.Context(), filepath.Join(dir, databaseFile)))
+		m.node("c").stop()
+		m.start("c", dir)
+		m.node("a").await(op{Get: "first"}, "1")
+		m.awaitCopies("a", "b", "c")
+		require.Len(t, m.node("b").aside(outdated), 1)
+	})
+}
+
+func TestDamagedCopyIsFetchedAgain(t *testing.T) {
+	garble := func(t *testing.T, name string, from int) {
+		data, err := os.ReadFile(name)
+		require.NoError(t, err)
+		copy(data[from:], bytes.Repeat([]byte{0xff}, len(data)))
+		require.NoError(t, os.WriteFile(name, data, 0o600))
+	}
+	for name, damage := range map[string]func(*testing.T, *testNode){
+		"file":         func(t *testing.T, n *testNode) { garble(t, n.file(), 0) },
+		"its tables":   func(t *testing.T, n *testNode) { garble(t, n.file(), 8192) },
+		"log":          func(t *testing.T, n *testNode) { garble(t, filepath.Join(n.dir, logDir, "raft.db"), 0) },
+		"file removed": func(t *testing.T, n *testNode) { require.NoError(t, os.Remove(n.file())) },
+		"log removed":  func(t *testing.T, n *testNode) { require.NoError(t, os.RemoveAll(filepath.Join(n.dir, logDir))) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			testbubble.Run(t, func(t *testing.T) {
+				m := placedMesh(t, "a", "b", "c")
+				n := m.leader()
+				n.kill()
+				damage(t, n)
+				m.start(n.id, n.dir).must(op{Put: "second"})
+				m.awaitCopies("a", "b", "c")
+			})
+		})
+	}
+}
+
+func TestLeaderWithAFullDisk(t *testing.T) {
+	for name, ids := range map[string][]mesh.NodeID{"of three": {"b", "c"}, "alone": nil} {
+		t.Run(name, func(t *testing.T) {
+			dir := testneed.Disk(t, "size=400m")
+			testbubble.Run(t, func(t *testing.T) {
+				m := newMesh(t, ids...)
+				n := m.start("a", dir)
+				n.must(op{Put: "first", Value: "1"})
+				require.Same(t, n, m.leader())
+				filler, err := os.Create(filepath.Join(dir, "filler"))
+				for block := make([]byte, 1<<20); err == nil; {
+					_, err = filler.Write(block)
+				}
+				require.NoError(t, filler.Close())
+				large := op{Put: "second", Value: string(bytes.Repeat([]byte("x"), 1<<20))}
+				_, err = n.do(large)
+				if ids == nil {
+					require.ErrorContains(t, err, "no space")
+				} else {
+					require.NoError(t, err)
+				}
+				require.Equal(t, "1", n.must(op{Get: "first"}))
+				require.NoError(t, os.Remove(filler.Name()))
+				n.await(large, "")
+				m.awaitCopies(append([]mesh.NodeID{"a"}, ids...)...)
+			})
+		})
+	}
+}
+
+func TestMigrationReachesAVoterThatIsDown(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := placedMesh(t, "a", "b", "c")
+		m.awaitCopies("a", "b", "c")
+		want := m.node("a").rows()
+		for _, id := range []mesh.NodeID{"a", "b", "c"} { // All get the schema of an earlier release.
+			m.node(id).kill()
+			file, err := sql.Open("sqlite", m.node(id).file())
+			require.NoError(t, err)
+			undoAdditions(t, file)
+			require.NoError(t, file.Close())
+		}
+		m.start("a", m.node("a").dir)
+		m.start("b", m.node("b").dir).await(op{Get: "first"}, "1")
+		require.NotEqual(t, want, m.node("c").rows())
+		m.start("c", m.node("c").dir)
+		m.awaitCopies("a", "b", "c")
+		require.Equal(t, want, m.node("c").rows())
+	})
+}
+
+// undoAdditions gives a file the tables of format 1 with its first two additions, and keeps the table secrets.
+func undoAdditions(t *testing.T, file *sql.DB) {
+	var tables string
+	require.NoError(t, file.QueryRow(`SELECT group_concat('DROP TABLE ' || name, ';') FROM sqlite_schema
+		WHERE type = 'table' AND name NOT IN ('replica', 'calls_format', 'calls_additions', 'sqlite_sequence')`).Scan(&tables))
+	script := tables + `; DELETE FROM calls_additions WHERE version_id > 2;`
+	for _, name := range []string{"migrations/001_calls", "additions/001_alert_tokens", "additions/002_secrets"} {
+		text, err := os.ReadFile("sqldb/" + name + ".sql")
+		require.NoError(t, err)
+		script += string(text)
+	}
+	_, err := file.Exec(script + `; INSERT INTO secrets (name, value) VALUES ('first', '1')`)
+	require.NoError(t, err)
+}
+
+func TestOnlyTheLastLeadersFileCountsAsWhole(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := placedMesh(t, "a", "b", "c")
+		first := m.leader()
+		first.stop()
+		time.Sleep(3 * time.Second)
+		last := m.leader()
+		for _, n := range m.others(last) {
+			n.stop()
+			require.ErrorContains(t, CheckLast(n.file()), "other nodes may have written more")
+		}
+		time.Sleep(time.Second)
+		last.stop()
+		require.NoError(t, CheckLast(last.file()))
+	})
+}
