@@ -122,6 +122,7 @@ func TestStatusNamesTheWayOutOfARevokedDatabaseNode(t *testing.T) {
 		cfg.Calls.DatabaseNode = "c"
 		c = runReady(t, cfg)
 		require.NoError(t, cfg.NewCallsDatabase(t.Context()))
+		time.Sleep(2 * time.Second)
 		c.userGets(t, 200, "carol", "PUT", "/v1/users/me", "")
 		require.Eventually(t, func() bool { return !warns("calls database")() }, patience(t), time.Second)
 		require.True(t, warns("may lack the latest changes")())
