@@ -40,6 +40,7 @@ type Gossip struct {
 	list           atomic.Pointer[memberlist.Memberlist] // nil unless running
 	lastErr        atomic.Pointer[string]                // error of the last attempt to join
 	refused        atomic.Pointer[refusal]               // latest node refused for its release
+	tooOld         func(mesh.NodeInfo) error             // see RefuseRelease; may be nil
 
 	claims   claims
 	changing sync.Mutex // orders changes of members with their events; taken before mu

@@ -36,6 +36,8 @@ type Peer struct {
 	Ephemeral bool `json:"ephemeral,omitempty"` // its disk ends with it
 	Issuer    bool `json:"issuer,omitempty"`    // it signs certificates of other nodes
 
+	Protocol uint32 `json:"protocol,omitempty"` // mesh.NodeInfo.Protocol; 0 in a file of release 0.4
+
 	// The place of the node, for the console's map. A file of release 0.4 lacks it.
 	Region    mesh.Region `json:"region,omitempty"`
 	Latitude  float64     `json:"latitude,omitempty"`
@@ -131,12 +133,12 @@ func (g *Gossip) noteMemberLocked(n mesh.NodeInfo, joined bool) {
 	now := time.Now()
 	old, known := g.peers[n.ID]
 	p := Peer{Node: n.ID, Address: n.MeshAddr, Joined: old.Joined, Seen: now, Ephemeral: n.Ephemeral, Issuer: n.Issuer}
-	p.Region, p.Latitude, p.Longitude = n.Region, n.Latitude, n.Longitude
+	p.Region, p.Latitude, p.Longitude, p.Protocol = n.Region, n.Latitude, n.Longitude, n.Protocol
 	if joined {
 		p.Joined = now
 	}
 	g.seenMembers[n.ID], g.peers[n.ID] = true, p
-	if known && old.Address == n.MeshAddr && old.Issuer == n.Issuer && !joined {
+	if known && old.Address == n.MeshAddr && old.Issuer == n.Issuer && old.Protocol == n.Protocol && !joined {
 		return
 	}
 	select {

@@ -16,14 +16,23 @@ type refusal struct {
 	at   time.Time
 }
 
+// RefuseRelease sets a further check of the releases of other nodes, before Run. It must not block.
+func (g *Gossip) RefuseRelease(check func(mesh.NodeInfo) error) { g.tooOld = check }
+
 // checkRelease refuses another node that is too old for one mesh with this one.
 func (g *Gossip) checkRelease(n mesh.NodeInfo) error {
-	if n.Protocol >= mesh.MinProtocol || n.ID == g.self.Load().ID {
-		return nil
+	var err error
+	switch {
+	case n.ID == g.self.Load().ID:
+	case n.Protocol < mesh.MinProtocol:
+		err = fmt.Errorf("node %s (version %q) runs a release before 0.4, which does not work in one mesh with this one: "+
+			"upgrade all nodes to 0.4 first, and then to this release (docs/reference/releases.md)", n.ID, n.Version)
+	case g.tooOld != nil:
+		err = g.tooOld(n)
 	}
-	err := fmt.Errorf("node %s (version %q) runs a release before 0.4, which does not work in one mesh with this one: "+
-		"upgrade all nodes to 0.4 first, and then to this release (docs/reference/releases.md)", n.ID, n.Version)
-	g.refused.Store(&refusal{n.ID, err, time.Now()})
+	if err != nil {
+		g.refused.Store(&refusal{n.ID, err, time.Now()})
+	}
 	return err
 }
 

@@ -32,8 +32,8 @@ func newBackups(l layers) *backup.Service {
 		Cluster: l.mesh.cluster, Database: l.services.db, Absent: l.mesh.members.absentNodes,
 		Rooms: rooms.list, Reopen: rooms.reopen,
 		UnstoredCalls: func() int { return l.services.calls.Database().Waiting },
-		Founded:       raft.Founded, UpdateRecord: group.Update,
-		Record: func(key string) string { return group.Record(key).Data },
+		Founded:       raft.Founded, UpdateRecord: group.Store().Update,
+		Record: func(key string) string { return group.Store().Get(key).Data },
 		Mesh: func() string {
 			if s := group.Status(); s.Ready && group.CaughtUp() {
 				return s.ClusterID

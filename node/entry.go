@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"path/filepath"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/overload"
@@ -71,7 +70,7 @@ func newEntryLayer(
 		Region: p.cfg.Region, Host: p.cfg.Ingress.Host, Zone: p.cfg.DNS.Zone,
 	}, p.log)
 	ingresses, err := ingress.New(p.cfg.Ingress, ingress.Deps{
-		Cluster: m.cluster, Table: bridge.NewRecords(m.raft), Dir: filepath.Join(p.cfg.DataDir, "ingresses"),
+		Cluster: m.cluster, Store: m.raft.Store(),
 		SealKeys: []string{p.cfg.Projects.SealKey, p.cfg.Projects.OldSealKey}, Projects: p.projects,
 		CaughtUp: s.readiness.KnowsKeys, Entrance: admitter, Listen: p.cfg.listenTCP, Dial: p.cfg.dialer(),
 		Room: rooms.Room, BaseURL: rooms.BaseURL, TLS: rooms.TLSConfig, Busy: rooms.Busy, Announce: rooms.Announce,

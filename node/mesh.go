@@ -12,7 +12,6 @@ import (
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/node/internal/bridge"
 	"github.com/meridian-sfu/meridian/node/internal/edge"
 	"github.com/meridian-sfu/meridian/node/reachability"
 	"github.com/meridian-sfu/meridian/tenant/quota"
@@ -77,19 +76,14 @@ func newMeshLayer(p *process) (*meshLayer, error) {
 	if err != nil {
 		return nil, err
 	}
-	rc := revocation.DefaultConfig()
-	rc.File = filepath.Join(p.cfg.DataDir, "revocations")
-	revocations, err := revocation.New(rc, revocation.Deps{Cluster: nodes, Table: bridge.NewRecords(group)}, p.log)
-	if err != nil {
-		return nil, err
-	}
-	// The registry comes before the parts that watch the projects, so that they find those of the node's file.
+	store := group.Store()
+	revocations := revocation.New(revocation.DefaultConfig(), revocation.Deps{Cluster: nodes, Store: store}, p.log)
+	// The registry comes before the parts that watch the projects, so that they find those of the node's copy.
 	purges := new(purgeList)
 	projects, err := registry.New(registry.Config{
 		SealKey: p.cfg.Projects.SealKey, OldSealKey: p.cfg.Projects.OldSealKey,
-		File: filepath.Join(p.cfg.DataDir, "projects.json"),
 	}, registry.Deps{
-		Store: group, Cluster: nodes, Table: p.projects, Check: p.cfg.checkSettings, Purge: purges.run,
+		Store: store, Cluster: nodes, Table: p.projects, Check: p.cfg.checkSettings, Purge: purges.run,
 	}, p.log, p.reg)
 	if err != nil {
 		return nil, err
@@ -164,7 +158,7 @@ func newCluster(p *process, members *membership, regions *edge.Regions, incarnat
 
 func newRaft(p *process, nodes *cluster.Cluster, members *membership) (*raft.Ownership, error) {
 	rc := raft.DefaultConfig()
-	rc.DataDir = filepath.Join(p.cfg.DataDir, "ownership")
+	rc.DataDir, rc.CopyDir = filepath.Join(p.cfg.DataDir, "ownership"), p.cfg.DataDir
 	p.cfg.setFounding(&rc)
 	group, err := raft.New(rc, raft.Deps{
 		Net:     raft.OverMeshnet(members.mesh),
@@ -178,7 +172,7 @@ func newRaft(p *process, nodes *cluster.Cluster, members *membership) (*raft.Own
 		AnnounceCluster: func(id string) {
 			members.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.RaftCluster = id })
 		},
-		Awaits: members.awaitedNodes, Dismissed: members.revoked,
+		Awaits: members.awaitedNodes, Dismissed: members.revoked, AwaitsRelease04: members.awaitsRelease04,
 		MultiTenant: func() bool { return len(p.projects.Current().All()) > 1 },
 		Trace:       p.trace,
 	}, p.log, p.reg)
@@ -186,5 +180,6 @@ func newRaft(p *process, nodes *cluster.Cluster, members *membership) (*raft.Own
 		return nil, err
 	}
 	p.closers.add(group.Close)
+	members.gossip.RefuseRelease(group.CheckRelease)
 	return group, nil
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster"
-	"github.com/meridian-sfu/meridian/cluster/raft"
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	sharedRecord  = "config/shared" // in Raft
+	sharedRecord  = "config/shared" // in the key-value store
 	sharedTimeout = 10 * time.Second
 	sharedRetry   = 5 * time.Second
 )
@@ -48,7 +48,7 @@ type sharedFollower struct {
 	log      *slog.Logger
 	settings *liveConfig
 	configs  *configReloader
-	raft     *raft.Ownership
+	store    *kv.Store
 	cluster  *cluster.Cluster
 
 	check, tell *cluster.Method[[]byte, api.SharedResult]
@@ -62,9 +62,9 @@ type sharedFollower struct {
 
 func newSharedFollower(p *process, m *meshLayer, configs *configReloader) *sharedFollower {
 	sf := &sharedFollower{
-		cfg: p.cfg, log: p.log, settings: p.settings, configs: configs, raft: m.raft, cluster: m.cluster,
+		cfg: p.cfg, log: p.log, settings: p.settings, configs: configs, store: m.raft.Store(), cluster: m.cluster,
 	}
-	const most = 2 * raft.MaxRecordBytes
+	const most = 2 * kv.MaxValueBytes
 	service := m.cluster.Service("config", cluster.Limits{RequestBytes: most, AnswerBytes: most, Parallel: 8})
 	method := func(name string, answer func([]byte) api.SharedResult) *cluster.Method[[]byte, api.SharedResult] {
 		serve := func(_ context.Context, _ mesh.NodeID, sealed *[]byte) (*api.SharedResult, error) {
@@ -89,9 +89,10 @@ func (sf *sharedFollower) UpToDate() bool {
 
 func (sf *sharedFollower) run(ctx context.Context) error {
 	var logged logonce.Latest
+	watcher := sf.store.Watch(sharedRecord)
 	for {
 		var retry <-chan time.Time
-		_, _, changed := sf.raft.Records()
+		watcher.Take() // follow reads the record.
 		err := sf.follow(ctx)
 		if logged.IsNew(err) {
 			sf.log.Error("cannot follow the shared configuration", "err", err)
@@ -102,22 +103,22 @@ func (sf *sharedFollower) run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-changed:
+		case <-watcher.Changed():
 		case <-retry:
 		}
 	}
 }
 
 func (sf *sharedFollower) follow(ctx context.Context) error {
-	if !sf.raft.CaughtUp() {
+	if !sf.store.CaughtUp() {
 		return nil
 	}
-	if own := sf.settings.get().Shared.Document; own.Version > sf.raft.Record(sharedRecord).Version {
-		if err := sf.put(ctx, own); err != nil && !errors.Is(err, raft.ErrStaleVersion) {
+	if own := sf.settings.get().Shared.Document; own.Version > sf.store.Get(sharedRecord).Version {
+		if err := sf.put(ctx, own); err != nil && !errors.Is(err, kv.ErrStale) {
 			return err
 		}
 	}
-	record := sf.raft.Record(sharedRecord)
+	record := sf.store.Get(sharedRecord)
 	if record.Version == 0 { // The view lags, and will change.
 		return nil
 	}
@@ -135,7 +136,7 @@ func (sf *sharedFollower) follow(ctx context.Context) error {
 func (sf *sharedFollower) put(ctx context.Context, doc sharedconfig.Document) error {
 	ctx, cancel := context.WithTimeout(ctx, sharedTimeout)
 	defer cancel()
-	return sf.raft.Put(ctx, raft.Record{Key: sharedRecord, Version: doc.Version, Data: string(doc.Sealed)})
+	return sf.store.Put(ctx, kv.Record{Key: sharedRecord, Version: doc.Version, Data: string(doc.Sealed)})
 }
 
 // try checks a proposed version against this node's own configuration.
@@ -194,7 +195,7 @@ func (sf *sharedFollower) change(ctx context.Context, sealed []byte) (*api.Share
 		}
 	}
 	switch err := sf.put(ctx, doc); {
-	case errors.Is(err, raft.ErrStaleVersion):
+	case errors.Is(err, kv.ErrStale):
 		return nil, httpapi.New(http.StatusConflict, "the shared configuration was changed meanwhile", "make your change again in the new version")
 	case err != nil:
 		return nil, httpapi.New(http.StatusServiceUnavailable, "no quorum confirmed the change in time, but it may still take effect", "see 'meridian status'")

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/backup"
@@ -430,12 +431,10 @@ func TestStreamKeysLastAndGoWithTheirProject(t *testing.T) {
 		shop.awaitIngress(t, watcher, kept.IngressId, ingressInactive, "")
 		requireRefusedKey(t, watcher, gone.StreamKey, "stream key is wrong")
 		for _, n := range []*testNode{voter, watcher} {
-			files, _ := filepath.Glob(filepath.Join(n.cfg.DataDir, "ingresses", "*"))
-			require.NotEmpty(t, files)
-			for _, name := range files {
-				data, _ := os.ReadFile(name)
-				require.NotContains(t, string(data), gone.IngressId)
-			}
+			copied, err := kv.ReadCopy(n.cfg.DataDir)
+			require.NoError(t, err)
+			require.NotZero(t, copied.Get("ingress/"+kept.IngressId))
+			require.Zero(t, copied.Get("ingress/"+gone.IngressId))
 		}
 
 		t.Log("the others outlast a restart with a new seal key, and then a backup")

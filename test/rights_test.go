@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/cluster/raft"
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -375,12 +374,10 @@ func TestDeletionOutlastsItsTombstone(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		_, err := nodes[0].roomClient().DeleteRoom(t.Context(), &livekit.DeleteRoomRequest{Room: "r"})
 		require.NoError(t, err)
-		records, _, _ := nodes[0].ownership.Records()
-		list := records[slices.IndexFunc(records, func(r raft.Record) bool { return strings.HasPrefix(r.Key, "deleted/") })]
-		for range 512 { // as later deletions would
-			list.Version, list.Data = list.Version+1, "8 bytes."
-			require.NoError(t, nodes[0].ownership.Put(t.Context(), list))
-		}
+		store := nodes[0].ownership.Store() // Later deletions would do this.
+		tombstone := slices.Collect(store.All("deleted/"))[0]
+		require.NoError(t, store.Put(t.Context(), kv.Record{Key: "deleted/dropped", Version: tombstone.Version}))
+		require.NoError(t, store.Delete(t.Context(), tombstone))
 		away.mend(t, nodes[:2]...)
 		time.Sleep(30 * time.Second)
 		require.Len(t, alice.left, 1)

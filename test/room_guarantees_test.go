@@ -113,7 +113,7 @@ func TestRevocationNeverFailsOpen(t *testing.T) {
 		}
 		require.NoError(t, revoke(nodes[0], "alice"))
 		kill(t, nodes[2])
-		require.NoError(t, os.Remove(filepath.Join(nodes[2].cfg.DataDir, "revocations")))
+		require.NoError(t, os.Remove(filepath.Join(nodes[2].cfg.DataDir, "store")))
 		nodes[2].cut(t, nodes[:2]...)
 		stale := runNode(t, nodes[2].cfg)
 		time.Sleep(5 * time.Second)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
 const (
@@ -44,9 +45,9 @@ func broadcastsIn(room func(i int) string) func(*limitMesh) limitTrial {
 }
 
 // ingressesWith makes ingresses that have some metadata.
-func ingressesWith(metadata, count int) func(*limitMesh) limitTrial {
+func ingressesWith(metadata, count int, tokenOf func(*limitMesh) string) func(*limitMesh) limitTrial {
 	return func(m *limitMesh) limitTrial {
-		backend, ids := m.backend(), map[int]string{}
+		backend, ids := tokenOf(m), map[int]string{}
 		return limitTrial{
 			add: func(i int) error {
 				var made struct {
@@ -169,11 +170,17 @@ var _ = stateLimits(
 	},
 	statedLimit{
 		page: "apps/ingress.md", says: "other than `default` | 1,000", max: 1000, cause: "1,?000", large: true,
-		start: ingressesWith(0, 1000),
+		start: ingressesWith(0, 1000, (*limitMesh).backend),
 	},
 	statedLimit{
 		page: "apps/ingress.md", says: "about 370 KiB of metadata and URLs", max: 48, cause: "512 KiB",
-		start: ingressesWith(8000, 48),
+		start: ingressesWith(8000, 48, (*limitMesh).backend),
+	},
+	statedLimit{
+		page: "apps/ingress.md", says: "ingresses of a mesh | 6 MiB", max: 577, cause: "6 MiB", large: true,
+		start: ingressesWith(8000, 577, func(m *limitMesh) string {
+			return mintFor(m.t, "stage", token.Claims{Grant: token.Grant{IngressAdmin: true}})
+		}),
 	},
 	statedLimit{
 		page: "apps/ingress.md", says: "with its metadata and URL | 10 KiB", max: 9, cause: "10 KiB|10240",

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
@@ -134,7 +135,7 @@ func (f *fleet) put(at mesh.NodeID, within time.Duration) error {
 	defer cancel()
 	f.puts++
 	key := fmt.Sprint(f.puts)
-	err := f.up[at].Put(ctx, Record{Key: key, Version: 1})
+	err := f.up[at].Store().Put(ctx, kv.Record{Key: key, Version: 1})
 	if err == nil {
 		f.acked = append(f.acked, key)
 	}
@@ -150,7 +151,7 @@ func (f *fleet) requireAll() {
 		require.NoError(f.t, n.Sync(ctx10(f.t)), n.id)
 		require.True(f.t, n.CaughtUp())
 		for _, key := range f.acked {
-			require.NotZero(f.t, n.Record(key), "record %s at %s", key, n.id)
+			require.NotZero(f.t, n.Store().Get(key), "record %s at %s", key, n.id)
 		}
 	}
 }
@@ -411,7 +412,7 @@ func TestReturningFollowerCatchesUpAtOnce(t *testing.T) {
 			time.Sleep(30*time.Second + phase)
 			f.mesh.split(0, "c")
 			time.Sleep(700 * time.Millisecond)
-			require.NotZero(t, f.up["c"].Record(fmt.Sprint(f.puts)))
+			require.NotZero(t, f.up["c"].Store().Get(fmt.Sprint(f.puts)))
 		}
 	})
 }
@@ -448,7 +449,7 @@ func TestAcknowledgedWritesSurvive(t *testing.T) {
 					time.Sleep([]time.Duration{0, 300, 1000, 2000, 5000, 12_000, 65_000}[rng.IntN(7)] * time.Millisecond)
 					for _, n := range f.nodes() {
 						if last := ackedAtStart[n.id] - 1; last >= 0 && n.CaughtUp() {
-							require.NotZero(t, n.Record(f.acked[last]), n.id)
+							require.NotZero(t, n.Store().Get(f.acked[last]), n.id)
 						}
 						_ = f.put(n.id, 100*time.Millisecond)
 					}

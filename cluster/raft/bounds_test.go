@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/bench/lab/testnet"
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
@@ -168,7 +169,7 @@ func TestAFloodDelaysOnlyItsProject(t *testing.T) {
 		})
 		quick("its metadata", func(ctx context.Context) error { return n.Describe(ctx, e.Room, e.Epoch, settingsNo(1, 50_000)) })
 		quick("a revocation", func(ctx context.Context) error {
-			return n.Put(ctx, Record{Key: "revoked/1", Version: 1, Data: settingsNo(1, 50_000)})
+			return n.Store().Put(ctx, kv.Record{Key: "project/p", Version: 1, Data: settingsNo(1, 50_000)})
 		})
 		quick("a deletion in the flood", func(ctx context.Context) error {
 			return n.Release(ctx, flooded[doomed].Room, flooded[doomed].Epoch)

@@ -284,6 +284,7 @@ func (o *Ownership) open(ctx context.Context, peer mesh.NodeID, req *ownershippb
 		return nil, fmt.Errorf("ownership: ask %s: %w", peer, err)
 	}
 	deadline, _ := ctx.Deadline()
+	req.Protocol = mesh.Protocol
 	err = errors.Join(s.SetDeadline(deadline), meshnet.WriteMessage(s, req), s.SetDeadline(time.Time{}))
 	if err != nil {
 		_ = s.Close() // the first error is more informative

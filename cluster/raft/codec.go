@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/ownershippb"
 )
@@ -52,7 +53,7 @@ func commandToProto(c command) *ownershippb.Command {
 	case opDescribe:
 		m.Op = &ownershippb.Command_Describe{Describe: &ownershippb.Describe{Room: string(c.room), Epoch: c.epoch, Settings: []byte(c.settings)}}
 	case opPut:
-		m.Op = &ownershippb.Command_Put{Put: c.record.toProto()}
+		setWrite(m, c.write)
 	}
 	return m
 }
@@ -87,7 +88,11 @@ func commandFromProto(m *ownershippb.Command) (command, error) {
 			kind: opDescribe, room: mesh.RoomName(op.Describe.GetRoom()), epoch: op.Describe.GetEpoch(), settings: string(op.Describe.GetSettings()),
 		}
 	case *ownershippb.Command_Put:
-		c = command{kind: opPut, record: recordFromProto(op.Put)}
+		c = command{kind: opPut, write: kv.Command{Put04: recordFromProto(op.Put)}}
+	case *ownershippb.Command_Write:
+		c = command{kind: opPut, write: writeFromProto(op.Write)}
+	case *ownershippb.Command_Upgrade:
+		c = command{kind: opPut, write: kv.Command{Upgrade: true}}
 	}
 	return c, c.validate()
 }

@@ -95,16 +95,17 @@ func (c *compactor) due() bool {
 	return c.store.bolt.bytesBetween(0, c.raft.CommitIndex()) >= compactAt+c.fsm.liveBytes()/4
 }
 
-// outdated reports whether the table has shrunk since the latest snapshot, or has had many small changes.
+// outdated reports whether the table has shrunk since the latest snapshot, has had many small changes, or was
+// upgraded: release 0.4 refuses that snapshot, but would skip the entries of the log.
 func (c *compactor) outdated() bool {
-	index, live := c.fsm.index(), c.fsm.liveBytes()
+	index, live, upgradedAt := c.fsm.index(), c.fsm.liveBytes(), c.fsm.upgradeIndex()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if index <= c.latest.Index {
 		return false
 	}
 	many := index-c.latest.Index >= c.threshold && time.Since(c.takenAt) >= smallLogAfter
-	return many || c.latest.Size > staleAt+live*3/2
+	return many || c.latest.Index < upgradedAt || c.latest.Size > staleAt+live*3/2
 }
 
 func (c *compactor) snapshot() raft.SnapshotMeta {

@@ -10,6 +10,8 @@ import (
 type Config struct {
 	// DataDir holds the Raft log (raft.db) and snapshots. It is created with mode 0700 if missing. Required.
 	DataDir string
+	// CopyDir holds the node's copy of the key-value store. Empty keeps none.
+	CopyDir string
 	// Bootstrap lets a node without stored state found a group if the mesh has none. Set it on one node of a new mesh; it has no
 	// effect once a group exists. Default false.
 	Bootstrap bool

@@ -27,6 +27,9 @@ type Deps struct {
 	Awaits func() string
 	// Dismissed reports whether an operator has removed a node from the mesh for good. It must not block. Nil means none.
 	Dismissed func(mesh.NodeID) bool
+	// AwaitsRelease04 reports whether a node of release 0.4 may belong to the mesh although it is no live member. It
+	// must not block. Nil means no.
+	AwaitsRelease04 func() bool
 	// MultiTenant reports whether the mesh has projects besides the default one, which then has to leave them space. It
 	// must not block. Nil means no.
 	MultiTenant func() bool

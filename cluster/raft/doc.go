@@ -12,7 +12,7 @@
 // The group also counts uses of join tokens (tokens.go), so that a token for one node admits one node, whichever member receives
 // it.
 //
-// And it keeps records (records.go): a key, a version and opaque bytes, which all nodes know.
+// And it is the log of the key-value store, package kv (records.go).
 //
 // # Voters
 //
@@ -31,7 +31,7 @@
 //
 // The leader queues commands by project and kind, and gives each queue the same bytes (fairqueue.go). It refuses a
 // command by which a project would exceed its share of the table (usage.go). Records have no project: their queues
-// are by the first part of the key, and their writers limit what one project stores.
+// and quotas are by space, and their writers limit what one project stores.
 //
 // # Founding a group, and meeting another
 //
@@ -55,8 +55,9 @@
 //
 // # Entry points
 //
-// New, Run. Claim, ClaimFor, Describe, Release, Reassign, Spend, Put and Sync go to the leader and retry until their context ends. Lookup,
-// Entries, Records, Watch, CaughtUp and Status read what this node knows and never block. Deps.Net is the mesh network (OverMeshnet).
+// New, Run. Claim, ClaimFor, Describe, Release, Reassign, Spend and Sync go to the leader and retry until their
+// context ends. Lookup, Entries, Store, Watch, CaughtUp and Status read what this node knows and never block. Deps.Net
+// is the mesh network (OverMeshnet).
 // Call HandOver before ending Run.
 //
 // # Goroutines
@@ -65,6 +66,7 @@
 //	sourceLoop   1  feeds the view, from fsm or from a voter's stream
 //	clusterLoop  1  group ID, founding, other groups, metrics; every StatusInterval; asks up to 30 nodes at once when a group is in doubt
 //	catchUpLoop  1  commits a barrier after the start; ends recovery, notices removal; every StatusInterval
+//	upgradeLoop  1  upgrades the table, on the leader, when the last node of release 0.4 has left (release04.go)
 //	screenLoop   1  passes requests to Raft, except those for the vote of a recovering node
 //	compactor    1  snapshots, trims and shrinks the log; woken by each command
 //	voterLoop    1  Raft configuration, on the leader; every VoterInterval, and when a voter stops
@@ -77,13 +79,12 @@
 //	serve        n  one per service stream, at most 2048; the network's goroutine
 //	handle       n  one per accepted Raft connection, plus one per stream until its hello is read
 //
-// Raft has its own goroutines. All end with Run's context.
+// Raft and the store have their own goroutines. All end with Run's context.
 //
 // # Units and limits
 //
 //   - 200,000 rooms. Names are limited by package mesh. Settings: 516 KiB per room. Those above 2 KiB have 256 MiB
 //     in total, and 32 MiB for each project but the default one. Whole entries have 320 MiB and 64 MiB.
-//   - 4096 records of 64 KiB each.
 //   - 20,000 uses of join tokens, forgotten a day after the token expired.
 //   - Requests and frames are little larger than the settings of one room.
 //   - A watcher that is 1024 changes behind, or 8 MiB more than the table has, receives the whole table again.

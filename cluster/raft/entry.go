@@ -37,8 +37,7 @@ var (
 	ErrStaleEpoch = errors.New("ownership: stale epoch")
 	// ErrOwnerAlive is returned by Reassign if the leader still considers the owner alive.
 	ErrOwnerAlive = errors.New("ownership: owner is alive")
-	// ErrTableFull is wrapped by the errors of Claim and Describe for a project that has used up its space. It is
-	// returned by Put if there are MaxRecords.
+	// ErrTableFull is wrapped by the errors of Claim and Describe for a project that has used up its space.
 	ErrTableFull = errors.New("ownership: table is full")
 	// ErrTokenSpent is returned by Spend if a join token has no uses left.
 	ErrTokenSpent = errors.New("ownership: join token is spent")

@@ -3,7 +3,6 @@ package raft
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -28,11 +27,11 @@ const (
 type flow struct {
 	kind    opKind
 	project mesh.Project
-	name    string // of a record, its key up to the first slash
+	name    string // of a space of the key-value store
 	large   bool
 }
 
-func (c command) size() int { return commandBytes + len(c.settings) + len(c.record.Data) }
+func (c command) size() int { return commandBytes + len(c.settings) + c.write.Size() }
 
 func (c command) large() bool { return c.size() > largeBytes }
 
@@ -40,8 +39,7 @@ func (c command) flow() flow {
 	if c.kind == barrier.kind && c.epoch == barrier.epoch {
 		return flow{}
 	}
-	name, _, _ := strings.Cut(c.record.Key, "/")
-	return flow{c.kind, c.room.Project(), name, c.large()}
+	return flow{c.kind, c.room.Project(), c.write.Space(), c.large()}
 }
 
 // fairQueue has the proposals that wait on a leader. Flows get equal bytes, by start-time fair queueing (Goyal, Vin and

@@ -1,8 +1,7 @@
 package raft
 
 import (
-	"maps"
-
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -17,15 +16,15 @@ type change struct {
 	room    mesh.RoomName
 	entry   Entry // zero if removed
 	removed bool
-	record  Record // if it has a version, the change is of this record and not of a room
-	index   uint64 // Raft index of the command
+	write   kv.Command // if it is set, the change is of records and not of a room
+	index   uint64     // Raft index of the command
 }
 
 // batch is a sequence of changes, or the whole table.
 type batch struct {
 	reset   bool     // entries and records are the whole table at index
 	entries []Entry  // if reset
-	records records  // if reset
+	records kv.Table // if reset
 	changes []change // if not reset, in log order
 	index   uint64
 }
@@ -63,7 +62,7 @@ func (s *subscription) pushLocked(c change) {
 		return
 	}
 	s.queue = append(s.queue, c)
-	s.bytes += len(c.entry.Settings) + len(c.record.Data)
+	s.bytes += len(c.entry.Settings) + c.write.Size()
 	s.signal()
 }
 
@@ -87,7 +86,7 @@ func (s *subscription) take() (b batch, ok bool) {
 	switch {
 	case s.lost:
 		s.lost = false
-		return batch{reset: true, entries: sortedEntries(t), records: maps.Clone(t.records), index: t.index}, true
+		return batch{reset: true, entries: sortedEntries(t), records: t.records.Clone(), index: t.index}, true
 	case len(s.queue) == 0:
 		return batch{}, false
 	}

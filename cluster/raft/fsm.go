@@ -16,7 +16,11 @@ type fsm struct {
 	table   *table                     // guarded by mu
 	usage   usage                      // guarded by mu; of table
 	growing usage                      // guarded by mu; what the commands in flight on this leader will add
+	writing map[string]int             // guarded by mu; the same for the spaces of the key-value store
 	subs    map[*subscription]struct{} // guarded by mu
+
+	upgradedAt    uint64 // guarded by mu; index of the upgrade, unless that came with a snapshot
+	missedUpgrade bool   // guarded by mu; see errMissedUpgrade
 
 	undecodable func(err error) // called for log entries that this release cannot read; must not block
 	applied     chan struct{}   // signalled after each change of the table
@@ -26,7 +30,7 @@ var _ raft.ConfigurationStore = (*fsm)(nil)
 
 func newFSM(undecodable func(error)) *fsm {
 	return &fsm{
-		table: newTable(), subs: make(map[*subscription]struct{}),
+		table: newTable(), writing: map[string]int{}, subs: make(map[*subscription]struct{}),
 		undecodable: undecodable, applied: make(chan struct{}, 1),
 	}
 }
@@ -44,13 +48,14 @@ func (f *fsm) apply(index uint64, c command) result {
 	defer wait.Wake(f.applied)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	entry, record := f.table.entries[c.room], f.table.records[c.record.Key]
+	entry := f.table.entries[c.room]
 	r := f.table.apply(index, c)
 	f.usage.replace(entry, f.table.entries[c.room])
-	f.usage.records += f.table.records[c.record.Key].size() - record.size()
+	f.usage.records = f.table.records.Bytes()
+	f.noteUpgradeLocked(c.write, r)
 	news := change{index: r.index}
 	if r.changed {
-		news = change{entry: r.entry, room: c.room, removed: r.removed, record: c.record, index: r.index}
+		news = change{entry: r.entry, room: c.room, removed: r.removed, write: c.write, index: r.index}
 	}
 	for s := range f.subs {
 		s.pushLocked(news)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
@@ -39,7 +40,7 @@ var logLoads = map[string]func(i int) command{
 		case 0:
 			return command{kind: opClaim, room: room, node: "a"}
 		case 1:
-			return command{kind: opPut, record: Record{fmt.Sprint("deleted/", i%128), uint64(i), noise(i, 4096)}}
+			return put04(record(fmt.Sprint("deleted/", i%128), uint64(i), noise(i, 4096)))
 		default:
 			return command{kind: opRelease, room: room, epoch: uint64(i/3 + 1)}
 		}
@@ -92,8 +93,9 @@ func requireTable(t *testing.T, want *table, n *testNode) {
 	t.Helper()
 	require.NoError(t, n.Sync(ctx10(t)), n.id)
 	require.True(t, fmt.Sprint(sortedEntries(want)) == fmt.Sprint(n.Entries()), "the rooms of %s", n.id)
-	for key, r := range want.records {
-		require.True(t, r == n.Record(key), "record %s of %s", key, n.id)
+	got := n.Store().Table()
+	for r := range want.records.All("") {
+		require.True(t, r == got.Get(r.Key), "record %s of %s", r.Key, n.id)
 	}
 }
 
@@ -117,7 +119,7 @@ func TestNodesWhoseDisksAreFullOfLogComeBack(t *testing.T) {
 					requireTable(t, want, n)
 				}
 				for i := range 20 {
-					require.NoError(t, nodes[0].Put(ctx10(t), Record{"new", uint64(i + 1), noise(i, MaxRecordBytes)}))
+					require.NoError(t, nodes[0].Store().Put(ctx10(t), record("new", uint64(i+1), noise(i, kv.MaxValueBytes))))
 				}
 			})
 		})

@@ -159,10 +159,11 @@ func (c *offline) apply(l *raft.Log) {
 	}
 }
 
-func (c command) source() source { return source{c.room, c.record.Key} }
+func (c command) source() source { return source{c.room, c.write.Put04.Key} }
 
-// value returns the settings or the data of a record. The table depends on the length of a value, not on its bytes.
-func (c command) value() string { return c.settings + c.record.Data }
+// value returns the settings, or the data of a record of release 0.4. The table depends on the length of a value that
+// a later one replaces, not on its bytes.
+func (c command) value() string { return c.settings + c.write.Put04.Data }
 
 // makeRoom frees the space of the entries up to c.upTo. It does nothing unless that gives so many bytes.
 func (c *offline) makeRoom(need int64) error {

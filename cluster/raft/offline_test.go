@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
@@ -115,7 +116,7 @@ func TestCommitBoundIsCommitted(t *testing.T) {
 		require.NoError(t, err)
 		committed := r.CommitIndex()
 		for i := range 2 * commandsInFlight {
-			go func() { _ = f.up["a"].Put(ctx10(t), Record{Key: fmt.Sprint("lost", i), Version: 1}) }()
+			go func() { _ = f.up["a"].Store().Put(ctx10(t), kv.Record{Key: fmt.Sprint("lost", i), Version: 1}) }()
 		}
 		time.Sleep(12 * time.Second)
 		require.GreaterOrEqual(t, r.LastIndex(), committed+maxInFlight)

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -41,12 +42,12 @@ type Ownership struct {
 	queue     *fairQueue
 
 	view      *view
+	records   *kv.Store
 	silences  silences
-	calls     wait.Slots[flow]   // to the leader
-	updates   wait.Slots[string] // by the record's key
-	news      chan struct{}      // signalled when followers have not been informed of the latest commit
-	slots     chan struct{}      // one per open service stream
-	begun     chan struct{}      // closed when Raft runs
+	calls     wait.Slots[flow] // to the leader
+	news      chan struct{}    // signalled when followers have not been informed of the latest commit
+	slots     chan struct{}    // one per open service stream
+	begun     chan struct{}    // closed when Raft runs
 	beginOnce sync.Once
 
 	remembered remembered // as last stored; belongs to clusterLoop
@@ -102,6 +103,9 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*O
 		begun:     make(chan struct{}),
 		handovers: handovers{wake: make(chan struct{}, 1)},
 	}
+	if o.records, err = kv.New(recordLog{o}, cfg.CopyDir, log); err != nil {
+		return nil, err
+	}
 	if err := o.load(); err != nil {
 		return nil, err
 	}
@@ -132,7 +136,7 @@ func (o *Ownership) load() error {
 	})
 	o.layer = newStreamLayer(o.deps.Net, o.deps.Members)
 	o.layer.cluster, o.layer.join, o.layer.refused, o.layer.heard = o.clusterID, o.bind, o.refuse, o.heard
-	o.layer.silent = o.noteSilence
+	o.layer.silent, o.layer.fence = o.noteSilence, o.upgraded
 	return nil
 }
 
@@ -155,6 +159,11 @@ func (o *Ownership) Run(ctx context.Context) error {
 	}
 	o.started = true
 	o.mu.Unlock()
+	ctx, stop := context.WithCancel(ctx)
+	var storing sync.WaitGroup
+	storing.Go(func() { o.records.Run(ctx) })
+	defer storing.Wait()
+	defer stop()
 	for {
 		err := o.live(ctx)
 		switch {
@@ -224,7 +233,7 @@ func (o *Ownership) live(ctx context.Context) error {
 	for _, loop := range []func(context.Context){o.commitLoop, o.spreadLoop, compactor.run} {
 		writers.Go(func() { loop(loops) })
 	}
-	for _, loop := range []func(context.Context, *raft.Raft) error{o.clusterLoop, o.catchUpLoop} {
+	for _, loop := range []func(context.Context, *raft.Raft) error{o.clusterLoop, o.catchUpLoop, o.upgradeLoop} {
 		writers.Go(func() {
 			if err := loop(loops, r); err != nil {
 				cancel(err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/ownershippb"
 )
@@ -138,7 +139,9 @@ func (o *Ownership) propose(r *raft.Raft, p proposal) (committing, bool) {
 		return refuse(outcomeInvalid.String(), answer{code: ownershippb.Code_CODE_INVALID})
 	}
 	growth, err := o.fsm.reserve(p.cmd, o.multiTenant())
-	if err != nil {
+	if errors.Is(err, kv.ErrInvalid) {
+		return refuse(outcomeInvalid.String(), answer{code: ownershippb.Code_CODE_INVALID})
+	} else if err != nil {
 		return refuse(outcomeFull.String(), answer{code: ownershippb.Code_CODE_TABLE_FULL})
 	}
 	o.queue.begin(p.cmd)

@@ -1,139 +1,145 @@
 package raft
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
+	"iter"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/meshpb/ownershippb"
 )
 
-// Record is a small value that the group keeps beside the rooms, and that every node knows. A record is never removed.
-type Record struct {
-	Key     string
-	Version uint64 // never 0
-	Data    string // opaque to this package; at most MaxRecordBytes
-}
+// This file makes the group the log of the key-value store.
 
-// Limits of records.
-const (
-	MaxRecords        = 4096
-	MaxRecordBytes    = 64 << 10
-	maxRecordKeyBytes = 128
-)
+// Store returns the key-value store, which works while Run runs.
+func (o *Ownership) Store() *kv.Store { return o.records }
 
-// Errors of Put.
-var (
-	// ErrStaleVersion means that the group has a later version of the record, or the same one with other data.
-	ErrStaleVersion = errors.New("ownership: stale version")
-)
+// recordLog is the group as the store sees it.
+type recordLog struct{ *Ownership }
 
-// Put stores a record if its version is above the stored one. Repeating it has the same result. When it returns nil or ErrStaleVersion, Records
-// has that version or a later one, unless this node's view is more than a second behind. It returns ErrTableFull if there are MaxRecords others,
-// otherwise errors like Claim.
-func (o *Ownership) Put(ctx context.Context, r Record) error {
-	_, err := o.call(ctx, command{kind: opPut, record: r})
-	if errors.Is(err, ErrStaleEpoch) {
-		err = ErrStaleVersion
-	} else if err != nil {
-		return err
+var _ kv.Log = recordLog{}
+
+// Commit implements kv.Log.
+func (l recordLog) Commit(ctx context.Context, c kv.Command) error {
+	a, err := l.call(ctx, command{kind: opPut, write: c})
+	l.waitForView(ctx, func(v *view) bool { return a.index == 0 || v.cluster == a.cluster && v.index >= a.index })
+	switch {
+	case errors.Is(err, ErrStaleEpoch):
+		return kv.ErrStale
+	case errors.Is(err, ErrTableFull):
+		return kv.ErrFull
+	case errors.Is(err, ErrInvalid):
+		return fmt.Errorf("%w: %w", kv.ErrInvalid, err)
 	}
-	o.waitForView(ctx, func(v *view) bool { return v.records[r.Key].Version >= r.Version })
 	return err
 }
 
-// Update stores what change makes of a record's data, and calls it again if another node was first. It returns the
-// errors of change and of Put. The updates of one node take turns, so that none of many loses for ever.
-// Two nodes that make the same data of the same version both succeed.
-func (o *Ownership) Update(ctx context.Context, key string, change func(data string) (string, error)) error {
-	release, err := o.updates.Take(ctx, key, 1, 1)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrNoLeader, err)
+// write executes a valid command of the store.
+func (t *table) write(c kv.Command) result {
+	changed, err := t.records.Apply(t.index, c)
+	r := result{outcome: outcomeInvalid, changed: changed}
+	switch {
+	case err == nil:
+		r.outcome = outcomeOK
+	case errors.Is(err, kv.ErrStale):
+		r.outcome = outcomeStale
+	case errors.Is(err, kv.ErrFull):
+		r.outcome = outcomeFull
 	}
-	defer release()
-	for {
-		old := o.Record(key)
-		data, err := change(old.Data)
-		if err != nil || data == old.Data {
-			return err
-		}
-		if err := o.Put(ctx, Record{Key: key, Version: old.Version + 1, Data: data}); !errors.Is(err, ErrStaleVersion) {
-			return err
-		}
+	return r
+}
+
+// take passes a batch of a group on to the store, and then to the view: whoever waits for that finds the records too.
+// It returns the number of new epochs.
+func (o *Ownership) take(cluster string, b batch) int {
+	if b.reset {
+		o.records.Reset(cluster, b.index, b.records)
+	}
+	for _, c := range b.changes {
+		o.records.Apply(cluster, c.index, c.write)
+	}
+	return o.view.apply(cluster, b)
+}
+
+func setWrite(m *ownershippb.Command, c kv.Command) {
+	switch {
+	case c.Upgrade:
+		m.Op = &ownershippb.Command_Upgrade{Upgrade: &ownershippb.Upgrade{}}
+	case len(c.Changes) > 0:
+		m.Op = &ownershippb.Command_Write{Write: writeToProto(c.Changes)}
+	default:
+		m.Op = &ownershippb.Command_Put{Put: recordToProto(c.Put04)}
 	}
 }
 
-// Records returns the records known to this node, sorted by key, and a channel that is closed when they change or the node catches up.
-// known is false until the node has got a group's table. When that group gives way to another, the records are those of the other.
-func (o *Ownership) Records() (all []Record, known bool, changed <-chan struct{}) {
-	v := o.view
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.records.sorted(), v.cluster != "", v.recordsChanged
-}
-
-// Record returns the record with a key as known to this node. Its Version is 0 if there is none.
-func (o *Ownership) Record(key string) Record {
-	o.view.mu.Lock()
-	defer o.view.mu.Unlock()
-	return o.view.records[key]
-}
-
-func (r Record) validate() error {
-	if r.Key == "" || len(r.Key) > maxRecordKeyBytes || r.Version == 0 || len(r.Data) > MaxRecordBytes {
-		return fmt.Errorf("%w: a record needs a version, a key of 1 to %d bytes, and at most %d bytes of data", ErrInvalid, maxRecordKeyBytes, MaxRecordBytes)
+func writeToProto(changes []kv.Change) *ownershippb.Write {
+	m := &ownershippb.Write{Changes: make([]*ownershippb.Change, len(changes))}
+	for i, c := range changes {
+		m.Changes[i] = &ownershippb.Change{Key: c.Key, Version: c.Version, Data: []byte(c.Data), Expect: c.Expect}
 	}
-	return nil
+	return m
 }
 
-func (r Record) size() int { return len(r.Key) + len(r.Data) }
+func writeFromProto(m *ownershippb.Write) (c kv.Command) {
+	for _, change := range m.GetChanges() {
+		r := kv.Record{Key: change.GetKey(), Version: change.GetVersion(), Data: string(change.GetData())}
+		c.Changes = append(c.Changes, kv.Change{Record: r, Expect: change.GetExpect()})
+	}
+	return c
+}
 
-func (r Record) toProto() *ownershippb.Record {
+func recordToProto(r kv.Record) *ownershippb.Record {
 	return &ownershippb.Record{Key: r.Key, Version: r.Version, Data: []byte(r.Data)}
 }
 
-func recordFromProto(m *ownershippb.Record) Record {
-	return Record{Key: m.GetKey(), Version: m.GetVersion(), Data: string(m.GetData())}
+func recordFromProto(m *ownershippb.Record) kv.Record {
+	return kv.Record{Key: m.GetKey(), Version: m.GetVersion(), Data: string(m.GetData())}
 }
 
-// records has records by their keys.
-type records map[string]Record
-
-// put executes the command for a valid record.
-func (all records) put(r Record) result {
-	current, exists := all[r.Key]
-	switch {
-	case current == r:
-		return result{outcome: outcomeOK}
-	case current.Version >= r.Version:
-		return result{outcome: outcomeStale}
-	case !exists && len(all) >= MaxRecords:
-		return result{outcome: outcomeFull}
+// recordFrames returns frames that have all records of a table, and nothing else.
+func recordFrames(t *kv.Table) iter.Seq[*ownershippb.WatchFrame] {
+	return func(yield func(*ownershippb.WatchFrame) bool) {
+		var some []kv.Change
+		size, left := 0, t.Len()
+		for r := range t.All("") {
+			some, size, left = append(some, kv.Change{Record: r}), size+r.Size(), left-1
+			var f *ownershippb.WatchFrame
+			switch {
+			case !t.Upgraded:
+				f = &ownershippb.WatchFrame{Record: recordToProto(r)}
+			case size >= settingsPerFrame || left == 0:
+				f = &ownershippb.WatchFrame{Write: writeToProto(some)}
+			default:
+				continue
+			}
+			if some, size = some[:0], 0; !yield(f) {
+				return
+			}
+		}
 	}
-	all[r.Key] = r
-	return result{outcome: outcomeOK, changed: true}
 }
 
-// restore adds a record of a snapshot, or of a whole table.
-func (all records) restore(m *ownershippb.Record) error {
-	r := recordFromProto(m)
-	if err := r.validate(); err != nil {
-		return err
+// recordsFromFrame adds the records of a frame to a whole table. If the frame is none of those, it returns its command.
+func recordsFromFrame(f *ownershippb.WatchFrame, whole *kv.Table) (kv.Command, error) {
+	c := writeFromProto(f.GetWrite())
+	if m := f.GetRecord(); m != nil {
+		c = kv.Command{Put04: recordFromProto(m)}
 	}
-	if _, twice := all[r.Key]; twice || !all.put(r).changed {
-		return fmt.Errorf("%w: record %q is there twice, or there are more than %d", ErrInvalid, r.Key, MaxRecords)
+	if !f.GetReset_() {
+		if c.Size() == 0 {
+			return kv.Command{}, nil
+		}
+		return c, c.Validate()
 	}
-	return nil
-}
-
-func (all records) sorted() []Record {
-	return slices.SortedFunc(maps.Values(all), func(a, b Record) int { return cmp.Compare(a.Key, b.Key) })
-}
-
-func (v *view) announceRecordsLocked() {
-	close(v.recordsChanged)
-	v.recordsChanged = make(chan struct{})
+	whole.Upgraded = f.GetUpgraded()
+	if f.GetRecord() != nil {
+		return kv.Command{}, whole.Restore(c.Put04)
+	}
+	for _, change := range c.Changes {
+		if err := whole.Restore(change.Record); err != nil {
+			return kv.Command{}, err
+		}
+	}
+	return kv.Command{}, nil
 }

@@ -132,6 +132,7 @@ func (o *Ownership) refoundFromView() error {
 		return err
 	}
 	t := o.view.table()
+	t.records = o.records.Table()
 	suffix := ""
 	if t.index == 0 {
 		suffix = emptySuffix
@@ -195,7 +196,7 @@ func (v *view) table() *table {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	t := newTable()
-	t.epoch, t.index, t.entries, t.records = v.epoch+refoundEpochs, v.index, maps.Clone(v.entries), maps.Clone(v.records)
+	t.epoch, t.index, t.entries = v.epoch+refoundEpochs, v.index, maps.Clone(v.entries)
 	for room, c := range v.claimed {
 		t.entries[room] = c.entry
 		t.epoch, t.index = max(t.epoch, c.entry.Epoch+refoundEpochs), max(t.index, c.index)

@@ -59,8 +59,11 @@ func (o *Ownership) serve(peer mesh.NodeID, s net.Conn) {
 		return
 	}
 	o.heard(peer, req.GetClusterId())
+	if req.GetProbe() == nil && o.refusesRelease(req.GetProtocol()) {
+		return
+	}
 	if req.GetWatch() != nil {
-		err = o.serveWatch(ctx, r, req.GetClusterId(), s)
+		err = o.serveWatch(ctx, r, req, s)
 	} else {
 		err = o.writeFrame(s, o.respond(ctx, r, peer, req))
 	}
@@ -118,7 +121,7 @@ func (o *Ownership) foreign(id string) bool {
 
 // serveWatch sends the table, then its changes, and a heartbeat every StatusInterval, as long as this node's table is kept up to
 // date by Raft.
-func (o *Ownership) serveWatch(ctx context.Context, r *raft.Raft, cluster string, s net.Conn) error {
+func (o *Ownership) serveWatch(ctx context.Context, r *raft.Raft, req *ownershippb.Request, s net.Conn) error {
 	refuse := func(code ownershippb.Code) error {
 		return o.writeFrame(s, &ownershippb.WatchFrame{
 			Version: wireVersion,
@@ -126,7 +129,7 @@ func (o *Ownership) serveWatch(ctx context.Context, r *raft.Raft, cluster string
 		})
 	}
 	switch {
-	case o.foreign(cluster):
+	case o.foreign(req.GetClusterId()):
 		return refuse(ownershippb.Code_CODE_FOREIGN_CLUSTER)
 	case !o.isAttached():
 		return refuse(ownershippb.Code_CODE_NOT_VOTER)
@@ -137,6 +140,9 @@ func (o *Ownership) serveWatch(ctx context.Context, r *raft.Raft, cluster string
 	defer tick.Stop()
 	for beat := true; ; {
 		for b, ok := sub.take(); ok; b, ok = sub.take() {
+			if b.records.Upgraded && o.refusesRelease(req.GetProtocol()) {
+				return nil
+			}
 			if err := o.sendBatch(s, b); err != nil {
 				return err
 			}
@@ -165,8 +171,10 @@ func (o *Ownership) sendBatch(s net.Conn, b batch) error {
 	for _, c := range b.changes {
 		f := &ownershippb.WatchFrame{Version: wireVersion, Index: c.index}
 		switch {
-		case c.record.Version != 0:
-			f.Record = c.record.toProto()
+		case c.write.Put04.Version != 0:
+			f.Record = recordToProto(c.write.Put04)
+		case len(c.write.Changes) > 0:
+			f.Write = writeToProto(c.write.Changes)
 		case c.removed:
 			f.Removed = []string{string(c.room)}
 		case c.room != "":
@@ -176,8 +184,8 @@ func (o *Ownership) sendBatch(s net.Conn, b batch) error {
 			return err
 		}
 	}
-	for _, r := range b.records {
-		f := &ownershippb.WatchFrame{Version: wireVersion, Reset_: true, Index: b.index, More: true, Record: r.toProto()}
+	for f := range recordFrames(&b.records) {
+		f.Version, f.Reset_, f.Index, f.More, f.Upgraded = wireVersion, true, b.index, true, b.records.Upgraded
 		if err := o.writeFrame(s, f); err != nil {
 			return err
 		}
@@ -189,6 +197,7 @@ func (o *Ownership) sendBatch(s net.Conn, b batch) error {
 			n++
 		}
 		f := &ownershippb.WatchFrame{Version: wireVersion, Reset_: true, Index: b.index, More: n < len(rest)}
+		f.Upgraded = b.records.Upgraded
 		for _, e := range rest[:n] {
 			f.Set = append(f.Set, entryToProto(e))
 		}

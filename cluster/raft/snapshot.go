@@ -29,8 +29,8 @@ func writeSnapshot(w io.Writer, t *table) error {
 	entries := sortedEntries(t)
 	long := longSettings(entries)
 	head := &ownershippb.SnapshotHeader{
-		Version: wireVersion, Epoch: t.epoch, Index: t.index, Entries: uint64(len(t.entries)),
-		Spent: uint64(t.tokens.uses()), Settings: uint64(len(long)), Records: uint64(len(t.records)),
+		Version: snapshotVersion(t), Epoch: t.epoch, Index: t.index, Entries: uint64(len(t.entries)),
+		Spent: uint64(t.tokens.uses()), Settings: uint64(len(long)), Records: uint64(t.records.Len()),
 	}
 	if _, err := protodelim.MarshalTo(bw, head); err != nil {
 		return fmt.Errorf("ownership: write snapshot: %w", err)
@@ -53,8 +53,8 @@ func writeSnapshot(w io.Writer, t *table) error {
 			return fmt.Errorf("ownership: write snapshot: %w", err)
 		}
 	}
-	for _, r := range t.records.sorted() {
-		if _, err := protodelim.MarshalTo(bw, r.toProto()); err != nil {
+	for r := range t.records.All("") {
+		if _, err := protodelim.MarshalTo(bw, recordToProto(r)); err != nil {
 			return fmt.Errorf("ownership: write snapshot: %w", err)
 		}
 	}
@@ -72,7 +72,7 @@ func readSnapshot(r io.Reader) (*table, error) {
 	if err := opt.UnmarshalFrom(br, head); err != nil {
 		return nil, fmt.Errorf("ownership: read snapshot header: %w", err)
 	}
-	if head.GetVersion() != wireVersion {
+	if head.GetVersion() != wireVersion && head.GetVersion() != upgradedVersion {
 		return nil, fmt.Errorf("%w: snapshot version %d", errVersion, head.GetVersion())
 	}
 	if head.GetEntries() > MaxEntries || head.GetSpent() > maxSpent || head.GetSettings() > head.GetEntries() {
@@ -80,7 +80,7 @@ func readSnapshot(r io.Reader) (*table, error) {
 			head.GetEntries(), head.GetSpent(), MaxEntries, maxSpent)
 	}
 	t := newTable()
-	t.epoch, t.index = head.GetEpoch(), head.GetIndex()
+	t.epoch, t.index, t.records.Upgraded = head.GetEpoch(), head.GetIndex(), head.GetVersion() == upgradedVersion
 	epochs := make(map[uint64]struct{})
 	for range head.GetEntries() {
 		m := &ownershippb.Entry{}
@@ -124,7 +124,7 @@ func readSnapshot(r io.Reader) (*table, error) {
 		if err := opt.UnmarshalFrom(br, m); err != nil {
 			return nil, fmt.Errorf("ownership: read snapshot of records: %w", err)
 		}
-		if err := t.records.restore(m); err != nil {
+		if err := t.records.Restore(recordFromProto(m)); err != nil {
 			return nil, fmt.Errorf("ownership: read snapshot of records: %w", err)
 		}
 	}

@@ -95,7 +95,7 @@ func (o *Ownership) followOwn(ctx context.Context, r *raft.Raft) {
 }
 
 func (o *Ownership) feed(b batch) {
-	o.m.epochs.Add(float64(o.view.apply(o.clusterID(), b)))
+	o.m.epochs.Add(float64(o.take(o.clusterID(), b)))
 }
 
 func (o *Ownership) setAttached(a bool) {
@@ -181,7 +181,7 @@ func (o *Ownership) followPeer(ctx context.Context, r *raft.Raft, peer mesh.Node
 			return err
 		}
 		if b.reset || len(b.changes) > 0 {
-			o.view.apply(cluster, b)
+			o.take(cluster, b)
 		}
 	}
 	return nil
@@ -210,7 +210,7 @@ func (o *Ownership) learnVoters(m *ownershippb.Group) {
 }
 
 // newWhole returns a batch in which the frames of a whole table are collected.
-func newWhole() *batch { return &batch{records: make(records)} }
+func newWhole() *batch { return new(batch) }
 
 // batchFromFrame validates a frame and converts it to a batch. The frames of a whole table are collected in whole; the batch is
 // empty until the last one.
@@ -240,16 +240,10 @@ func batchFromFrame(f *ownershippb.WatchFrame, whole *batch) (batch, error) {
 		}
 		b.changes = append(b.changes, change{room: room, removed: true, index: f.GetIndex()})
 	}
-	if m := f.GetRecord(); m != nil && f.GetReset_() {
-		if err := whole.records.restore(m); err != nil {
-			return batch{}, err
-		}
-	} else if m != nil {
-		r := recordFromProto(m)
-		if err := r.validate(); err != nil {
-			return batch{}, err
-		}
-		b.changes = append(b.changes, change{record: r, index: f.GetIndex()})
+	if write, err := recordsFromFrame(f, &whole.records); err != nil {
+		return batch{}, err
+	} else if write.Size() > 0 {
+		b.changes = append(b.changes, change{write: write, index: f.GetIndex()})
 	}
 	if len(b.changes) == 0 && !f.GetReset_() && f.GetIndex() > 0 {
 		b.changes = []change{{index: f.GetIndex()}}

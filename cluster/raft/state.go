@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -49,7 +50,7 @@ type command struct {
 	digest   string      // claim
 	settings string      // claim, describe
 	use      TokenUse    // spend; all other fields are empty then
-	record   Record      // put; likewise
+	write    kv.Command  // put; likewise
 }
 
 // validate returns an error wrapping ErrInvalid if c is never acceptable.
@@ -58,7 +59,10 @@ func (c command) validate() error {
 		return c.use.validate()
 	}
 	if c.kind == opPut {
-		return c.record.validate()
+		if err := c.write.Validate(); err != nil {
+			return fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+		return nil
 	}
 	if _, err := mesh.ParseQualifiedRoom(string(c.room)); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -92,7 +96,7 @@ const (
 	outcomeOK       outcome = iota + 1
 	outcomeExisting         // claim: the room was open
 	outcomeStale            // release, reassign: the room has another epoch, or none; put: the version is not above the stored one
-	outcomeFull             // claim: MaxEntries rooms are open; put: there are MaxRecords
+	outcomeFull             // claim: MaxEntries rooms are open; put: see kv.ErrFull
 	outcomeSpent            // spend: the token has no uses left
 	outcomeInvalid          // the command is malformed, or of a version unknown to this release
 )
@@ -131,14 +135,14 @@ type table struct {
 	index   uint64 // Raft index of the last command
 	entries map[mesh.RoomName]Entry
 	tokens  tokens
-	records records
+	records kv.Table
 
 	settings   int                  // bytes of all entries' settings
 	settingsOf map[mesh.Project]int // the same for each project but the default one
 }
 
 func newTable() *table {
-	return &table{entries: make(map[mesh.RoomName]Entry), tokens: make(tokens), records: make(records), settingsOf: make(map[mesh.Project]int)}
+	return &table{entries: make(map[mesh.RoomName]Entry), tokens: make(tokens), settingsOf: make(map[mesh.Project]int)}
 }
 
 // apply executes the command at the given Raft index.
@@ -157,7 +161,7 @@ func (t *table) applyCommand(c command) result {
 		return result{outcome: t.tokens.spend(c.use)}
 	}
 	if c.kind == opPut {
-		return t.records.put(c.record)
+		return t.write(c.write)
 	}
 	current, open := t.entries[c.room]
 	switch c.kind {
@@ -211,7 +215,7 @@ func (t *table) set(e Entry) result {
 
 func (t *table) clone() *table {
 	return &table{
-		epoch: t.epoch, index: t.index, entries: maps.Clone(t.entries), tokens: maps.Clone(t.tokens), records: maps.Clone(t.records),
-		settings: t.settings, settingsOf: maps.Clone(t.settingsOf),
+		epoch: t.epoch, index: t.index, entries: maps.Clone(t.entries), tokens: maps.Clone(t.tokens),
+		records: t.records.Clone(), settings: t.settings, settingsOf: maps.Clone(t.settingsOf),
 	}
 }

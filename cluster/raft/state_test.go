@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/ownershippb"
 )
@@ -241,6 +243,8 @@ func FuzzReadSnapshot(f *testing.F) {
 		require.NoError(t, writeSnapshot(&again, tb))
 		back, err := readSnapshot(&again)
 		require.NoError(t, err)
+		require.Equal(t, slices.Collect(tb.records.All("")), slices.Collect(back.records.All("")))
+		tb.records, back.records = kv.Table{}, kv.Table{}
 		require.Equal(t, tb, back)
 	})
 }
@@ -248,7 +252,8 @@ func FuzzReadSnapshot(f *testing.F) {
 func FuzzWatchFrame(f *testing.F) {
 	for _, m := range []*ownershippb.WatchFrame{
 		{Version: 1, Reset_: true, Index: 4, Set: []*ownershippb.Entry{entryToProto(sample(1).entries["room-0"])}},
-		{Version: 1, Index: 5, Record: Record{"k", 1, "d"}.toProto()},
+		{Version: 1, Index: 5, Record: recordToProto(record("k", 1, "d"))},
+		{Version: 1, Index: 5, Write: writeToProto([]kv.Change{{Record: record("k", 0, "d"), Expect: 1}})},
 		{Version: 1, Index: 5, Removed: []string{"r"}},
 		{Version: 1, Group: &ownershippb.Group{Leader: "a", Voters: []string{"a", "B!"}}},
 	} {

@@ -18,7 +18,7 @@ func (o *Ownership) Sync(ctx context.Context) error {
 }
 
 // CaughtUp reports whether the view has all that was committed before this node started. It stays true without a quorum, and is false
-// again only while the node changes to another group. It does not block. The channel of Records is closed when it becomes true.
+// again only while the node changes to another group. It does not block.
 func (o *Ownership) CaughtUp() bool {
 	cluster := o.clusterID()
 	o.view.mu.Lock()
@@ -32,15 +32,17 @@ func (o *Ownership) sync(ctx context.Context) (answer, error) {
 	if err != nil && !errors.Is(err, ErrStaleEpoch) {
 		return a, err
 	}
-	reached := false
+	reached, first := false, false
 	o.view.waitFor(ctx, func(v *view) bool {
 		reached = v.cluster == a.cluster && v.index >= a.index
-		if reached && v.caughtUp != v.cluster {
+		if first = reached && v.caughtUp != v.cluster; first {
 			v.caughtUp = v.cluster
-			v.announceRecordsLocked()
 		}
 		return reached
 	})
+	if first {
+		o.records.Wake()
+	}
 	if !reached {
 		return a, fmt.Errorf("%w: %w", ErrNoLeader, ctx.Err())
 	}

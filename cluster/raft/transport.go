@@ -37,6 +37,7 @@ type streamLayer struct {
 	refused func(reason string)   // counts refused streams
 	heard   func(from mesh.NodeID, cluster string)
 	silent  func(from mesh.NodeID, report *ownershippb.Silence)
+	fence   helloFence
 	accept  chan net.Conn      // streams with a valid hello
 	ctx     context.Context    // ends with close
 	cancel  context.CancelFunc // ends ctx
@@ -110,7 +111,7 @@ func (l *streamLayer) open(id mesh.NodeID, silence *ownershippb.Silence, timeout
 	deadline, _ := ctx.Deadline()
 	err = errors.Join(
 		s.SetDeadline(deadline),
-		meshnet.WriteMessage(s, &ownershippb.RaftHello{Version: wireVersion, ClusterId: l.cluster(), Silence: silence}),
+		meshnet.WriteMessage(s, l.fence.stamp(&ownershippb.RaftHello{ClusterId: l.cluster(), Silence: silence})),
 		s.SetDeadline(time.Time{}))
 	if err != nil {
 		_ = s.Close() // the first error is more informative
@@ -256,7 +257,7 @@ func (l *streamLayer) acceptStream(peer mesh.NodeID, s net.Conn) {
 	id := l.cluster()
 	l.heard(peer, hello.GetClusterId())
 	switch {
-	case err != nil || hello.GetVersion() == 0:
+	case err != nil || !l.fence.admits(hello):
 		l.refused(refusedBad)
 	case id == "" || hello.GetClusterId() != id:
 		l.refused(refusedForeign)

@@ -45,9 +45,7 @@ func usageOf(t *table) (u usage) {
 	for _, e := range t.entries {
 		u.replace(Entry{}, e)
 	}
-	for _, r := range t.records {
-		u.records += r.size()
-	}
+	u.records = t.records.Bytes()
 	return u
 }
 
@@ -123,11 +121,16 @@ func checkShare(p mesh.Project, own, all, growth load, multiTenant bool) error {
 	return nil
 }
 
-// reserve returns what a command adds to its project, and counts that as used until unreserve. It returns an error if
-// the project has no space for it.
+// reserve returns what a command adds to its project, or to its space of the key-value store, and counts that as used
+// until unreserve. It returns an error if there is no room for it.
 func (f *fsm) reserve(c command, multiTenant bool) (load, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if c.kind == opPut {
+		bytes, err := f.table.records.Growth(c.write, f.writing[c.write.Space()])
+		f.writing[c.write.Space()] += bytes
+		return load{bytes: bytes}, err
+	}
 	p, growth := c.room.Project(), growthOf(c, f.table.entries[c.room])
 	own, all := f.usage.projects[p].plus(f.growing.projects[p]), f.usage.all.plus(f.growing.all)
 	if err := checkShare(p, own, all, growth, multiTenant); err != nil {
@@ -140,6 +143,10 @@ func (f *fsm) reserve(c command, multiTenant bool) (load, error) {
 func (f *fsm) unreserve(c command, growth load) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if c.kind == opPut {
+		f.writing[c.write.Space()] -= growth.bytes
+		return
+	}
 	f.growing.add(c.room.Project(), load{}.minus(growth))
 }
 

@@ -2,7 +2,6 @@ package raft
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -24,9 +23,6 @@ type view struct {
 	claimed  map[mesh.RoomName]claimed // guarded by mu; entries claimed by this node that the view does not contain yet
 
 	caughtUp string // guarded by mu; the group that the view has caught up with
-
-	records        records       // guarded by mu
-	recordsChanged chan struct{} // guarded by mu; like changed, for the records and the group
 
 	wake chan struct{} // signalled when there are events to dispatch
 }
@@ -52,9 +48,6 @@ func newView() *view {
 		claimed: make(map[mesh.RoomName]claimed),
 		changed: make(chan struct{}),
 		wake:    make(chan struct{}, 1),
-
-		records:        make(records),
-		recordsChanged: make(chan struct{}),
 	}
 }
 
@@ -68,7 +61,6 @@ func (v *view) apply(cluster string, b batch) (epochs int) {
 		}
 		v.cluster, v.index, v.epoch, v.caughtUp = cluster, 0, 0, ""
 		clear(v.claimed)
-		v.announceRecordsLocked()
 	}
 	dirty := false
 	if b.reset {
@@ -87,11 +79,6 @@ func (v *view) apply(cluster string, b batch) (epochs int) {
 				v.removeLocked(room)
 			}
 		}
-		if !maps.Equal(v.records, b.records) {
-			clear(v.records)
-			maps.Copy(v.records, b.records)
-			v.announceRecordsLocked()
-		}
 		v.index, dirty = b.index, true
 	}
 	for _, c := range b.changes {
@@ -99,9 +86,6 @@ func (v *view) apply(cluster string, b batch) (epochs int) {
 			continue
 		}
 		switch {
-		case c.record.Version != 0:
-			v.records[c.record.Key] = c.record
-			v.announceRecordsLocked()
 		case c.removed:
 			v.removeLocked(c.room)
 		case c.room != "":

@@ -4,7 +4,7 @@ import "net/netip"
 
 const (
 	// Protocol is what nodes of this release announce. It grows when others have to know what a node can do.
-	// From 3, a node copies the legs of recordings, and knows links that record.
+	// From 3, a node copies the legs of recordings, knows links that record, and has the key-value store.
 	Protocol = 3
 	// MinProtocol is that of release 0.4, the oldest that works in one mesh with this one.
 	MinProtocol = 2

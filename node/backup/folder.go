@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 )
 
@@ -34,8 +35,6 @@ const (
 	databaseFile     = "calls/calls.db"
 	interimFile      = "calls/interim.db"
 	interimKeeper    = "calls/interim.json"
-	projectsFile     = "projects.json"
-	ingressesFolder  = "ingresses"
 	roomsFile        = "restored-rooms.json"
 	// markerFile is in a data folder, and in a storage, from the first change of a restore until its end.
 	markerFile = ".restoring"
@@ -44,8 +43,9 @@ const (
 // dataFolder has all that a node writes into its data folder. The tests of whole meshes fail if a backup meets anything else.
 var dataFolder = map[string]treatment{
 	"revoked": copied, "revoked.kept": copied,
-	"revocations": copied, "networks": copied, "usage.json": copied, "meter.json": copied, "key-uses.json": copied,
-	projectsFile: copied, ingressesFolder: copied, sharedconfig.FileName: copied, // encrypted at rest; the node puts their records into Raft again
+	"networks": copied, "usage.json": copied, "meter.json": copied, "key-uses.json": copied,
+	"projects.json": copied, "ingresses": copied, "revocations": copied, // in place of the store, from release 0.4
+	kv.FileName: copied, sharedconfig.FileName: copied, // encrypted at rest; the node puts their records into Raft again
 	"webhooks": parent, "webhooks/queue.jsonl": copied, // A node drops a last line that is not whole.
 	"calls": parent, keeperFile: copied, hadFile: copied,
 	"recorder": parent, listFolder: copied, recordingsFolder: recordings,

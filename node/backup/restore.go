@@ -16,6 +16,7 @@ import (
 	"slices"
 
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -364,7 +365,9 @@ func (r *restore) endData() error {
 		return err
 	}
 	r.say("restored the data folder of node %s into %s, with %d recordings and %d rooms", n.ID, n.DataDir, r.info.Recordings, len(r.rooms))
-	if hasFiles(n.path(projectsFile)) {
+	records, _ := kv.ReadCopy(n.DataDir) // The node reports a damaged one.
+	projects, opens := registry.Opens(&records, n.SealKey, n.OldSealKey)
+	if projects {
 		r.say("restored the node's copy of the projects, with their API keys, limits and settings")
 	}
 	if len(r.pins) > 0 {
@@ -373,10 +376,10 @@ func (r *restore) endData() error {
 	if slices.Contains(r.info.Keys, "mesh-ca") && !hasFiles(n.path("mesh-ca")) {
 		r.say("warning: the backup lacks the mesh's CA. Put the folder mesh-ca back, or the node creates a new one, which no other node trusts")
 	}
-	if text, err := os.ReadFile(n.path(projectsFile)); err == nil && (!n.Seals || n.SealKey != "" && !registry.Opens(text, n.SealKey, n.OldSealKey)) {
+	if projects && (!n.Seals || n.SealKey != "" && !opens) {
 		r.say("warning: the backup has projects, which are encrypted with a key that this node lacks. Set projects.seal_key as it was, or the node refuses their API keys")
 	}
-	if hasFiles(n.path(ingressesFolder)) && !n.Seals {
+	if records.Count("ingress") > 0 && !n.Seals {
 		r.say("warning: the backup has ingresses, which are encrypted. Set projects.seal_key as it was, or the node refuses their stream keys")
 	}
 	return os.Remove(n.path(markerFile))

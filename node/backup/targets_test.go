@@ -165,7 +165,7 @@ func TestPinnedRoomOfASilentOwnerIsMissing(t *testing.T) {
 
 func TestRestoreMentionsProjects(t *testing.T) {
 	n := emptyNode(t)
-	put(t, n.DataDir, map[string]string{projectsFile: "{}"})
+	put(t, n.DataDir, map[string]string{"projects.json": `{"records":[{"key":"project/shop","version":1}]}`})
 	r, err := Restore(t.Context(), bytes.NewReader(gathered(t, n)), emptyNode(t), Parts{Data: true})
 	require.NoError(t, err)
 	require.Contains(t, fmt.Sprint(r.Done), "copy of the projects")

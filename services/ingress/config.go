@@ -12,6 +12,7 @@ import (
 	"github.com/livekit/protocol/livekit"
 
 	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/sfu/participant"
 	"github.com/meridian-sfu/meridian/tenant/project"
@@ -38,8 +39,7 @@ func (c *Config) Validate() error {
 // Deps holds what the node provides. All but Dial are required. Only functions with a context may block, and none may use the Service.
 type Deps struct {
 	Cluster  *cluster.Cluster
-	Table    Table
-	Dir      string   // for this node's copy of the ingresses; created when it is needed
+	Store    *kv.Store
 	SealKeys []string // The first encrypts, and all decrypt. Empty ones are left out.
 
 	Projects *project.Table
@@ -64,16 +64,6 @@ type Deps struct {
 
 	// Announce gets the webhooks of this node, in order.
 	Announce func(Event)
-}
-
-// Table has records in Raft.
-type Table interface {
-	// Sync returns when this node has all that was committed before the call.
-	Sync(context.Context) error
-	// Update changes a record atomically. The data of one that does not exist is "".
-	Update(ctx context.Context, key string, change func(string) (string, error)) error
-	// Read passes all records, and returns a channel that is closed when they change or the node catches up.
-	Read(each func(key, data string)) (caughtUp bool, changed <-chan struct{})
 }
 
 // Room has the terms of a room.

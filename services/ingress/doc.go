@@ -1,6 +1,6 @@
 // Package ingress brings encoders, cameras and URLs into rooms, under LiveKit's Ingress API.
 //
-//	Create, Update, Delete ─▶ store: 128 records in Raft, encrypted ─▶ every node, and its disk for backups
+//	Create, Update, Delete ─▶ the key-value store, encrypted ─▶ every node
 //	                                        │ stream key, URL
 //	encoder ─▶ input ─▶ Open ─▶ Session ─▶ participant.Rooms ─▶ pipeline ─▶ tracks
 //	                                        │
@@ -8,7 +8,8 @@
 //
 // # What an ingress is, and what it does
 //
-// What it is lasts, and is decided by Raft (store.go, shard.go). So a stream key works at any node without a request to another, and a node that
+// What it is lasts, and is decided by Raft (store.go, entry.go). So a stream key works at any node without a
+// request to another, and a node that
 // has not caught up takes none. What it does is a state, which the node of its latest session writes (state.go). States are lost when all nodes stop.
 // A successor ends the session of a node that has failed; if that node was only cut off, it takes its state back.
 //
@@ -29,7 +30,7 @@
 //
 // # Units and limits
 //
-// The store has 6 MiB, about 18,000 ingresses without metadata; manage.go has a project's share. Two nodes that are asked at once can both
+// A mesh has 6 MiB of ingresses; manage.go has a project's share. Two nodes that are asked at once can both
 // grant its last place. A running session sends its state to all nodes every ten seconds. A node that loses its quorum keeps the keys that it has,
 // also one that is deleted meanwhile. Times in a state are Unix nanoseconds.
 //

@@ -14,11 +14,9 @@ var (
 	errNoSealKey   = precondition("the mesh has no key to encrypt stream keys and URLs: set projects.seal_key to the same value on all nodes, " +
 		"for example from 'openssl rand -hex 32', and restart them")
 	errOtherKey  = precondition("this node cannot decrypt the ingress: give it the projects.seal_key of the other nodes")
-	errDamaged   = precondition("a record of ingresses is damaged, or of a later release")
-	errStoreFull = exhausted("the mesh has as many ingresses as it can store: delete some, " +
+	errDamaged   = precondition("the record of the ingress is damaged, or of a later release")
+	errStoreFull = exhausted("the mesh has as many ingresses as it can store, 6 MiB: delete some, " +
 		"or ask the operator to if other projects have them")
-	errNoGrowth = exhausted("there is no room for the ingress to grow so much: shorten its metadata, " +
-		"or delete it and create it again, which changes its stream key")
 	errNoQuorum = unavailable("no quorum confirmed the change in time, but it may still take effect")
 	errBehind   = unavailable("this node has not reached a quorum since it started, so it cannot tell which stream keys are valid: try again, or use another node")
 )

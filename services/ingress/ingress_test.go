@@ -86,21 +86,21 @@ func TestStoredIngressOpensOnlyAsItself(t *testing.T) {
 	other, _ := newKeyring([]string{"", "new"})
 	e, err := old.seal(entry{ID: "IN_a", Project: "shop"}, &livekit.IngressInfo{StreamKey: "SECRET"})
 	require.NoError(t, err)
-	data, err := json.Marshal(shard{Format: format, Entries: []*entry{e}})
+	data, err := json.Marshal(e)
 	require.NoError(t, err)
 	require.NotContains(t, string(data), "SECRET")
-	require.GreaterOrEqual(t, e.size(), len(data)-len(`{"format":1,"version":0,"entries":[]}`))
+	require.GreaterOrEqual(t, e.size(), len(data))
 	opened := func(data string, keys keyring) string {
-		sh, err := parseShard(data, keys)
+		e, err := keys.parse(data)
 		require.NoError(t, err)
-		return sh.Entries[0].info.GetStreamKey()
+		return e.info.GetStreamKey()
 	}
 	require.Equal(t, "SECRET", opened(string(data), both))
 	require.Empty(t, opened(string(data), other))
 	require.Empty(t, opened(strings.Replace(string(data), "shop", "bank", 1), both))
 	require.Empty(t, opened(strings.Replace(string(data), "IN_a", "IN_b", 1), both))
-	for _, bad := range []string{"{", `{"format":2}`, `{"format":1,"entries":[null]}`} {
-		_, err := parseShard(bad, both)
+	for _, bad := range []string{"{", `{"format":2}`, "null"} {
+		_, err := both.parse(bad)
 		require.ErrorIs(t, err, errDamaged)
 	}
 	_, err = keyring(nil).seal(*e, e.info)
@@ -124,7 +124,7 @@ func TestAYearOfPullsDoesNotFillTheStore(t *testing.T) {
 				ofProject[e.Project]++
 			}
 		}
-		require.Less(t, bytes, shards*fullShardBytes/5)
+		require.Less(t, bytes, maxBytes/5)
 		require.LessOrEqual(t, ofProject["p0"], maxEndedPerProject)
 		require.False(t, expired["key"] || expired[all[len(all)-1].ID])
 		all = kept

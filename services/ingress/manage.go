@@ -20,6 +20,8 @@ import (
 // This file has the four methods of LiveKit's API. Their errors are *httpapi.Error with a code of Twirp.
 
 const (
+	// maxBytes limits the ingresses of a mesh. Their quota in the store is higher, so that each can be disabled.
+	maxBytes = 6 << 20
 	// Other projects than the default one have at most so many ingresses, and bytes of the store. Pulls that are over do not count.
 	maxPerProject      = 1000
 	maxBytesPerProject = 512 << 10
@@ -177,47 +179,29 @@ func (s *Service) checkInput(ctx context.Context, in mesh.Project, info *livekit
 	return nil
 }
 
-// add stores a new ingress. If concurrent requests have filled its shard, it tries another.
+// add stores a new ingress.
 func (s *Service) add(ctx context.Context, in mesh.Project, info *livekit.IngressInfo) (*entry, error) {
-	for range shards {
-		e, err := s.place(in, info)
-		if err != nil {
-			return nil, err
-		}
-		err = s.store.change(ctx, shardOf(e.ID), func(sh *shard) (bool, error) {
-			if slices.ContainsFunc(sh.Entries, func(other *entry) bool { return other.ID == e.ID }) {
-				return false, nil
-			}
-			if !sh.hasRoom(e) {
-				return false, errStoreFull
-			}
-			sh.Entries = append(sh.Entries, e)
-			return true, nil
-		})
-		if !errors.Is(err, errStoreFull) {
-			return e, err
-		}
-		s.store.refresh()
-	}
-	return nil, errStoreFull
-}
-
-// place returns the entry of a new ingress, with an ID whose shard has room for it.
-func (s *Service) place(in mesh.Project, info *livekit.IngressInfo) (*entry, error) {
-	for range 4 * shards {
+	for attempt := 1; ; attempt++ {
 		e, err := s.store.keys.seal(entry{ID: info.GetIngressId(), Project: in}, info)
 		if err != nil {
 			return nil, err
-		} else if s.store.hasRoom(e) {
-			return e, s.checkQuota(e)
+		}
+		if err := s.checkQuota(e); err != nil {
+			return nil, err
+		}
+		err = s.store.change(ctx, []string{e.ID}, func(stored *entry) (*entry, error) { return cmp.Or(stored, e), nil })
+		if !errors.Is(err, errStoreFull) || s.store.records.Upgraded() || attempt == idAttempts {
+			return e, err
 		}
 		info.IngressId = mesh.NewID("IN_")
 	}
-	return nil, errStoreFull
 }
 
-// checkQuota refuses a new or grown entry beyond its project's share of the store.
+// checkQuota refuses a new or grown entry beyond the mesh's limit, or its project's share of that.
 func (s *Service) checkQuota(e *entry) error {
+	if !s.store.hasRoom(e) {
+		return errStoreFull
+	}
 	if e.Project == mesh.DefaultProject {
 		return nil
 	}

@@ -3,20 +3,16 @@ package ingress
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
-	"fmt"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster"
-	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -25,33 +21,30 @@ import (
 const (
 	changeTimeout = 10 * time.Second // of a change in Raft
 	tellTimeout   = 2 * time.Second  // for the other nodes to see it
-	retryInterval = 2 * time.Second
+	parallelEdits = 16               // of one rewrite
 )
 
-// store keeps the ingresses in Raft, and a copy on disk for backups. Raft alone decides: the copy is read only to fill a shard that Raft has
-// never had, as after a restore.
+// store has the ingresses of the key-value store, decrypted and indexed.
 type store struct {
-	table   Table
+	records *kv.Store
+	watcher *kv.Watcher
 	cluster *cluster.Cluster
-	dir     string
 	keys    keyring
 	changed chan<- struct{} // woken when the entries change
-	tell    *cluster.Method[shardVersion, struct{}]
+	tell    *cluster.Method[told, struct{}]
 
 	mu       sync.Mutex
 	caughtUp bool
-	onDisk   [shards]string
-	inRaft   [shards]string
-	parsed   [shards]shard
 	byID     map[string]*entry
 	byKey    map[[sha256.Size]byte]*entry // by digest, so that the time of a lookup says nothing of a key
 	toPull   map[string]*entry            // URLs that are not over
-	unsaved  error
+	bytes    int                          // of the entries, without pulls that are over
 }
 
-type shardVersion struct {
-	Shard   int
-	Version uint64
+// told asks a node to answer when it has the changes up to an index of the log.
+type told struct {
+	Index uint64 // 0 from release 0.4
+	told04
 }
 
 func newStore(deps *Deps, service *cluster.Service, changed chan<- struct{}) (*store, error) {
@@ -60,212 +53,153 @@ func newStore(deps *Deps, service *cluster.Service, changed chan<- struct{}) (*s
 		return nil, err
 	}
 	st := &store{
-		table: deps.Table, cluster: deps.Cluster, dir: deps.Dir, keys: keys, changed: changed,
-		byID: map[string]*entry{}, byKey: map[[sha256.Size]byte]*entry{}, toPull: map[string]*entry{},
+		records: deps.Store, watcher: deps.Store.Watch(recordPrefix), cluster: deps.Cluster, keys: keys,
+		changed: changed, byID: map[string]*entry{}, byKey: map[[sha256.Size]byte]*entry{}, toPull: map[string]*entry{},
 	}
 	st.tell = cluster.NewMethod(service, "tell", tellTimeout, st.answerTell)
-	files, err := os.ReadDir(st.dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	for _, f := range files {
-		if i, err := strconv.Atoi(f.Name()); err == nil && i >= 0 && i < shards {
-			data, _ := os.ReadFile(filepath.Join(st.dir, f.Name())) // Raft has what cannot be read.
-			if _, err := parseShard(string(data), nil); err == nil {
-				st.onDisk[i] = string(data)
-			}
-		}
-	}
 	return st, nil
 }
 
-// run follows Raft until ctx ends.
+// run follows the key-value store until ctx ends.
 func (st *store) run(ctx context.Context) {
-	for ctx.Err() == nil {
-		lacking, changed := st.refresh()
-		var retry <-chan time.Time
-		for _, i := range lacking {
-			if st.change(ctx, i, func(*shard) (bool, error) { return false, nil }) != nil {
-				break
-			}
-		}
-		if len(lacking) > 0 || st.problem() != "" {
-			retry = time.After(retryInterval)
-		}
+	for {
 		select {
 		case <-ctx.Done():
-		case <-changed:
-		case <-retry:
+			return
+		case <-st.watcher.Changed():
+			st.refresh()
 		}
 	}
 }
 
-// refresh takes this node's view of Raft, and returns the shards that only the disk has.
-func (st *store) refresh() (lacking []int, changed <-chan struct{}) {
+// refresh takes the changes of the key-value store, once that has caught up.
+func (st *store) refresh() {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	var view [shards]string
-	st.caughtUp, changed = st.table.Read(func(key, data string) {
-		if name, ok := strings.CutPrefix(key, recordPrefix); ok {
-			if i, err := strconv.Atoi(name); err == nil && i >= 0 && i < shards {
-				view[i] = data
-			}
-		}
-	})
-	if !st.caughtUp {
-		return nil, changed
+	if st.caughtUp = st.records.CaughtUp(); !st.caughtUp {
+		return
 	}
-	st.unsaved = nil
-	for i, data := range view {
-		if data != st.inRaft[i] {
-			st.takeLocked(i, data)
+	for before, after := range st.watcher.Take() {
+		if e := st.byID[strings.TrimPrefix(before.Key, recordPrefix)]; e != nil {
+			delete(st.byID, e.ID)
+			delete(st.toPull, e.ID)
+			delete(st.byKey, sha256.Sum256([]byte(e.info.GetStreamKey())))
+			st.bytes -= e.counted()
 		}
-		if data == "" && st.onDisk[i] != "" {
-			lacking = append(lacking, i)
-		} else if data != st.onDisk[i] && st.unsaved == nil {
-			st.unsaved = st.saveLocked(i, data)
+		// An entry that cannot be read lets nobody in.
+		if e, err := st.keys.parse(after.Data); err == nil && after.Key == recordPrefix+e.ID {
+			st.addLocked(e)
 		}
+		wait.Wake(st.changed)
 	}
-	return lacking, changed
 }
 
-func (st *store) takeLocked(i int, data string) {
-	for _, e := range st.parsed[i].Entries {
-		delete(st.byID, e.ID)
-		delete(st.toPull, e.ID)
-		delete(st.byKey, sha256.Sum256([]byte(e.info.GetStreamKey())))
+func (st *store) addLocked(e *entry) {
+	st.byID[e.ID], st.bytes = e, st.bytes+e.counted()
+	if key := e.info.GetStreamKey(); key != "" {
+		st.byKey[sha256.Sum256([]byte(key))] = e
+	} else if e.isPull() && e.Ended == 0 {
+		st.toPull[e.ID] = e
 	}
-	st.inRaft[i] = data
-	st.parsed[i], _ = parseShard(data, st.keys) // A shard that cannot be read lets nobody in, and change leaves it alone.
-	for _, e := range st.parsed[i].Entries {
-		st.byID[e.ID] = e
-		if key := e.info.GetStreamKey(); key != "" {
-			st.byKey[sha256.Sum256([]byte(key))] = e
-		} else if e.isPull() && e.Ended == 0 {
-			st.toPull[e.ID] = e
-		}
-	}
-	wait.Wake(st.changed)
 }
 
-func (st *store) saveLocked(i int, data string) error {
-	err := os.MkdirAll(st.dir, 0o700)
-	if err == nil {
-		err = disk.Replace(filepath.Join(st.dir, shardName(i)), []byte(data), 0o600)
-	}
-	if err == nil {
-		st.onDisk[i] = data
-	}
-	return err
-}
+// editor returns what takes the place of an entry: nil to remove it, and its argument to leave it. That is nil if
+// there is no such entry.
+type editor func(*entry) (*entry, error)
 
-// change calls edit with the latest version of a shard until Raft has accepted the result, and waits until the live nodes have that. edit
-// reports whether it has changed anything.
-func (st *store) change(ctx context.Context, i int, edit func(*shard) (bool, error)) error {
+// change edits the latest versions of some entries, and waits until the live nodes have the result.
+func (st *store) change(ctx context.Context, ids []string, edit editor) error {
+	if len(ids) == 0 {
+		return nil
+	}
 	limited, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	done := shardVersion{Shard: i}
-	err := st.table.Sync(limited) // A refusal, too, has to rest on the latest version.
-	if err == nil {
-		err = st.table.Update(limited, recordPrefix+shardName(i), func(data string) (string, error) {
-			if data == "" {
-				st.mu.Lock()
-				data = st.onDisk[i]
-				st.mu.Unlock()
-			}
-			sh, err := parseShard(data, st.keys)
-			if err != nil {
-				return "", err
-			}
-			differs, err := edit(&sh)
-			if done.Version = sh.Version; err != nil || !differs {
-				return data, err
-			}
-			sh.Version++
-			done.Version = sh.Version
-			return sh.encode()
-		})
-	}
-	if _, refused := errors.AsType[*httpapi.Error](err); refused {
-		return err
-	} else if err != nil {
+	if st.records.Sync(limited) != nil { // A refusal, too, has to rest on the latest version.
 		return errNoQuorum
 	}
-	st.tell.CallAll(ctx, st.cluster.Live(), &done) // A node that does not answer gets it from Raft later.
+	for some := range slices.Chunk(ids, parallelEdits) {
+		errs := make([]error, len(some))
+		var wg sync.WaitGroup
+		for i, id := range some {
+			wg.Go(func() { errs[i] = st.update(ctx, id, edit) })
+		}
+		wg.Wait()
+		if at := slices.IndexFunc(errs, func(err error) bool { return err != nil }); at >= 0 {
+			return errs[at]
+		}
+	}
+	st.refresh()
+	for _, shard := range st.shards04(ids) { // A node that does not answer gets it from Raft later.
+		st.tell.CallAll(ctx, st.cluster.Others(), &told{st.records.Index(), shard})
+	}
 	return nil
 }
 
-// replace puts what edit returns in place of an entry. That is nil to remove it, and its argument to leave it.
-func (st *store) replace(ctx context.Context, id string, edit func(*entry) (*entry, error)) error {
-	return st.change(ctx, shardOf(id), func(sh *shard) (bool, error) {
-		at := slices.IndexFunc(sh.Entries, func(e *entry) bool { return e.ID == id })
-		if at < 0 {
-			return false, errNotFound
+func (st *store) update(ctx context.Context, id string, edit editor) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	err := st.records.Update(ctx, recordPrefix+id, func(data string) (_ string, err error) {
+		var before *entry
+		if data != "" {
+			if before, err = st.keys.parse(data); err != nil {
+				return "", err
+			}
 		}
-		next, err := edit(sh.Entries[at])
-		if err != nil || next == sh.Entries[at] {
-			return false, err
+		next, err := edit(before)
+		switch {
+		case err != nil || next == before:
+			return data, err
+		case next == nil:
+			return "", nil
 		}
-		if sh.Entries[at] = next; next == nil {
-			sh.Entries = slices.Delete(sh.Entries, at, at+1)
+		text, err := json.Marshal(next)
+		return string(text), err
+	})
+	switch _, refused := errors.AsType[*httpapi.Error](err); {
+	case err == nil || refused:
+		return err
+	case errors.Is(err, kv.ErrFull):
+		return errStoreFull
+	}
+	return errNoQuorum
+}
+
+// replace edits an entry that exists.
+func (st *store) replace(ctx context.Context, id string, edit editor) error {
+	return st.change(ctx, []string{id}, func(e *entry) (*entry, error) {
+		if e == nil {
+			return nil, errNotFound
 		}
-		return true, nil
+		return edit(e)
 	})
 }
 
-// rewrite is replace for the entries that match, with one change for each shard. Without a match it needs no quorum.
-func (st *store) rewrite(ctx context.Context, match func(*entry) bool, edit func(*entry) (*entry, error)) error {
-	var concerned [shards]bool
+// rewrite edits the entries that match, several at once. Without a match it needs no quorum.
+func (st *store) rewrite(ctx context.Context, match func(*entry) bool, edit editor) error {
+	var ids []string
 	for _, e := range st.all() {
-		concerned[shardOf(e.ID)] = concerned[shardOf(e.ID)] || match(e)
-	}
-	for i := range shards {
-		if !concerned[i] {
-			continue
-		}
-		err := st.change(ctx, i, func(sh *shard) (differs bool, err error) {
-			for at, e := range sh.Entries {
-				if match(e) && err == nil {
-					differs = true
-					sh.Entries[at], err = edit(e)
-				}
-			}
-			sh.Entries = slices.DeleteFunc(sh.Entries, func(e *entry) bool { return e == nil })
-			return differs, err
-		})
-		if err != nil {
-			return err
+		if match(e) {
+			ids = append(ids, e.ID)
 		}
 	}
-	return nil
+	return st.change(ctx, ids, func(e *entry) (*entry, error) {
+		if e == nil || !match(e) {
+			return e, nil
+		}
+		return edit(e)
+	})
 }
 
 func remove(*entry) (*entry, error) { return nil, nil }
 
-// await waits until this node's view fulfils a condition, which is called with the lock held.
-func (st *store) await(ctx context.Context, holds func() bool) bool {
-	for {
-		_, changed := st.refresh()
-		st.mu.Lock()
-		ok := st.caughtUp && holds()
-		st.mu.Unlock()
-		if ok {
-			return true
-		}
-		select {
-		case <-ctx.Done():
-			return false
-		case <-changed:
-		}
+func (st *store) answerTell(ctx context.Context, _ mesh.NodeID, q *told) (_ *struct{}, err error) {
+	if q.Index == 0 {
+		err = st.records.Sync(ctx)
+	} else {
+		err = st.records.Await(ctx, q.Index)
 	}
-}
-
-func (st *store) answerTell(ctx context.Context, _ mesh.NodeID, q *shardVersion) (*struct{}, error) {
-	if q.Shard < 0 || q.Shard >= shards {
-		return nil, cluster.ErrInvalid
-	}
-	st.await(ctx, func() bool { return st.parsed[q.Shard].Version >= q.Version })
-	return nil, ctx.Err()
+	st.refresh()
+	return nil, err
 }
 
 func (st *store) current() bool {
@@ -274,10 +208,12 @@ func (st *store) current() bool {
 	return st.caughtUp
 }
 
+// hasCopy reports whether the node's copy of the store has ingresses that are not confirmed yet.
 func (st *store) hasCopy() bool {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	return st.onDisk != [shards]string{}
+	for range st.records.Pending(recordPrefix) {
+		return true
+	}
+	return false
 }
 
 func (st *store) get(id string) *entry {
@@ -306,10 +242,11 @@ func (st *store) pulls() []*entry {
 	return slices.Collect(maps.Values(st.toPull))
 }
 
+// hasRoom reports whether a new or grown entry keeps the mesh within maxBytes.
 func (st *store) hasRoom(e *entry) bool {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	return st.parsed[shardOf(e.ID)].hasRoom(e)
+	return st.bytes-st.byID[e.ID].counted()+e.counted() <= maxBytes
 }
 
 func (st *store) problem() string {
@@ -319,9 +256,6 @@ func (st *store) problem() string {
 		if e.info == nil {
 			return "this node refuses the stream keys that it cannot decrypt: set the key that encrypted them as projects.seal_key or projects.old_seal_key"
 		}
-	}
-	if st.unsaved != nil {
-		return fmt.Sprintf("this node's copy of the ingresses is outdated, and so is a backup of it: %v", st.unsaved)
 	}
 	return ""
 }

@@ -14,8 +14,9 @@ import (
 
 // Set has the projects that a node knows at one moment.
 type Set struct {
-	byID map[mesh.Project]*Project
-	all  []*Project
+	byID    map[mesh.Project]*Project
+	all     []*Project
+	deleted func(mesh.Project) *Project // may be nil
 }
 
 // NewSet returns a set of projects, which nobody may change afterwards. It adds the default project if that is missing.
@@ -31,18 +32,30 @@ func NewSet(projects ...*Project) *Set {
 	return s
 }
 
+// WithDeleted completes a new set by a function that finds the deleted projects, of which there can be very many.
+func (s *Set) WithDeleted(get func(mesh.Project) *Project) *Set {
+	s.deleted = get
+	return s
+}
+
 // Get returns a project in any state, or nil if it is unknown.
-func (s *Set) Get(id mesh.Project) *Project { return s.byID[id] }
+func (s *Set) Get(id mesh.Project) *Project {
+	if p := s.byID[id]; p != nil || s.deleted == nil {
+		return p
+	}
+	return s.deleted(id)
+}
 
 // Of is Get for callers that only read limits and settings: an unknown project has none.
 func (s *Set) Of(id mesh.Project) *Project {
-	if p := s.byID[id]; p != nil {
+	if p := s.Get(id); p != nil {
 		return p
 	}
 	return &Project{ID: id}
 }
 
-// All returns the projects in all states, the default one first and the others by ID. The caller must not change the list.
+// All returns the projects, the default one first and the others by ID. A deleted one is there only in the set that
+// ends it. The caller must not change the list.
 func (s *Set) All() []*Project { return s.all }
 
 // Admit returns a *Refusal unless a project is active.

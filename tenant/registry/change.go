@@ -8,13 +8,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/cluster/raft"
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
-// maxIDs is how many projects a mesh can have in its life. Other parts need the rest of raft.MaxRecords.
-const maxIDs = 3000
+// maxIDs04 is how many IDs a mesh gives until its store is upgraded: the table of release 0.4 has no room for more.
+const maxIDs04 = 3000
 
 var errNoSealKey = fmt.Errorf("%w: the mesh has no key to seal the secrets of projects: set projects.seal_key to the same value on all nodes, "+
 	"for example from 'openssl rand -hex 32', and restart them", project.ErrConflict)
@@ -35,8 +36,9 @@ func (r *Registry) Create(ctx context.Context, p *project.Project) (*project.Pro
 			return nil, fmt.Errorf("%w: project %s was deleted, and an ID is not given again: choose another", project.ErrConflict, p.ID)
 		}
 		others := r.deps.Table.Current().All()
-		if len(others) >= maxIDs {
-			return nil, explain(raft.ErrTableFull)
+		if !r.deps.Store.Upgraded() && r.deps.Store.Count(kv.SpaceOf(keyPrefix)) >= maxIDs04 {
+			return nil, fmt.Errorf("%w: a mesh with nodes of release 0.4 gives at most %d IDs: upgrade them",
+				project.ErrConflict, maxIDs04)
 		}
 		if len(slices.DeleteFunc(slices.Clone(others), func(o *project.Project) bool { return o.State.Gone() })) >= project.Max {
 			return nil, fmt.Errorf("%w: a mesh has at most %d projects: delete one first", project.ErrConflict, project.Max)
@@ -103,8 +105,8 @@ func (r *Registry) update(ctx context.Context, id mesh.Project, decide decision)
 }
 
 // commit calls decide until Raft has accepted its result.
-func (r *Registry) commit(ctx context.Context, id mesh.Project, decide decision) (*project.Project, raft.Record, error) {
-	var none raft.Record
+func (r *Registry) commit(ctx context.Context, id mesh.Project, decide decision) (*project.Project, kv.Record, error) {
+	var none kv.Record
 	ctx, cancel := context.WithTimeout(ctx, putTimeout)
 	defer cancel()
 	select {
@@ -114,10 +116,9 @@ func (r *Registry) commit(ctx context.Context, id mesh.Project, decide decision)
 		return nil, none, explain(ctx.Err())
 	}
 	for {
-		if err := r.deps.Store.Sync(ctx); err != nil { // A refusal, too, has to rest on the latest version.
+		if err := r.sync(ctx); err != nil { // A refusal, too, has to rest on the latest version.
 			return nil, none, explain(err)
 		}
-		r.readRaft()
 		r.mu.Lock()
 		before := r.entries[id]
 		r.mu.Unlock()
@@ -128,7 +129,7 @@ func (r *Registry) commit(ctx context.Context, id mesh.Project, decide decision)
 		if err != nil || next == nil {
 			return nil, none, err
 		}
-		next.Version = before.record.Version%goneVersions + 1
+		next.Version = before.record.Version%kv.EndedProject + 1
 		record, err := r.sealForAll(ctx, next, before.sealedBy)
 		if err != nil {
 			return nil, none, err
@@ -137,20 +138,31 @@ func (r *Registry) commit(ctx context.Context, id mesh.Project, decide decision)
 		case err == nil:
 			r.learn(record)
 			return next, record, nil
-		case !errors.Is(err, raft.ErrStaleVersion):
+		case !errors.Is(err, kv.ErrStale):
 			return nil, none, explain(err)
 		}
 	}
 }
 
+// sync returns when the table has all that was committed before the call.
+func (r *Registry) sync(ctx context.Context) error {
+	err := r.deps.Store.Sync(ctx)
+	for err == nil && !r.deps.Store.CaughtUp() { // It is importing the node's copy.
+		err = wait.Sleep(ctx, importPoll)
+	}
+	r.readStore()
+	return err
+}
+
 // sealForAll returns the record of a project. If the project has not been sealed with this node's key before, each node that answers needs that key.
-func (r *Registry) sealForAll(ctx context.Context, p *project.Project, sealedBy string) (raft.Record, error) {
+func (r *Registry) sealForAll(ctx context.Context, p *project.Project, sealedBy string) (kv.Record, error) {
 	record, err := r.keys.seal(p)
 	switch {
 	case err != nil:
 		return record, fmt.Errorf("%w: %w", project.ErrInvalid, err)
-	case len(record.Data) > raft.MaxRecordBytes:
-		return record, fmt.Errorf("%w: settings: they take %d bytes when sealed, and at most %d are possible", project.ErrInvalid, len(record.Data), raft.MaxRecordBytes)
+	case len(record.Data) > kv.MaxValueBytes:
+		return record, fmt.Errorf("%w: settings: they take %d bytes when sealed, and at most %d are possible",
+			project.ErrInvalid, len(record.Data), kv.MaxValueBytes)
 	case p.State.Gone() || sealedBy == r.keys[0].ID:
 		return record, nil
 	}
@@ -173,8 +185,8 @@ func (r *Registry) answerKeys(context.Context, mesh.NodeID, *struct{}) (*[]strin
 
 // explain turns an error of the store into one of a project.Manager.
 func explain(err error) error {
-	if errors.Is(err, raft.ErrTableFull) {
-		return fmt.Errorf("%w: this mesh has given %d IDs, which is the most, and those of deleted projects count: use another mesh", project.ErrConflict, maxIDs)
+	if errors.Is(err, kv.ErrFull) {
+		return fmt.Errorf("%w: the projects take all the space that the mesh has for them", project.ErrConflict)
 	}
 	return fmt.Errorf("%w: no quorum confirmed the change in time, but it may still take effect", project.ErrUnavailable)
 }

@@ -5,21 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
-	"github.com/meridian-sfu/meridian/cluster/raft"
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/seal"
 	"github.com/meridian-sfu/meridian/tenant/project"
 )
 
 const (
-	// format is that of a record's data, and of the file.
+	// format is that of a record's data.
 	format = 1
 	// keyPrefix begins the key of a project's record. The ID follows.
 	keyPrefix = "project/"
-	// goneVersions is added to the version in the record of a project that is gone. It is part of the stored format.
-	goneVersions = 1 << 62
 )
 
 // The reasons why a node cannot open a record. Each completes "this node cannot open the project".
@@ -49,7 +46,7 @@ func outline(p *project.Project) project.Project {
 // versionOf returns the version of a project's record.
 func versionOf(p *project.Project) uint64 {
 	if p.State.Gone() {
-		return goneVersions + p.Version
+		return kv.EndedProject + p.Version
 	}
 	return p.Version
 }
@@ -73,11 +70,11 @@ func newKeyring(secrets ...string) (keys keyring, _ error) {
 }
 
 // boundTo returns the associated data, with which a sealed project cannot pass for another one, or for another version.
-func boundTo(r raft.Record) []byte { return fmt.Appendf(nil, "%s/%d", r.Key, r.Version) }
+func boundTo(r kv.Record) []byte { return fmt.Appendf(nil, "%s/%d", r.Key, r.Version) }
 
 // seal returns the record of a project. Only one that is gone needs no key.
-func (keys keyring) seal(p *project.Project) (raft.Record, error) {
-	r, e := raft.Record{Key: keyPrefix + p.ID.String(), Version: versionOf(p)}, envelope{Format: format, Outline: outline(p)}
+func (keys keyring) seal(p *project.Project) (kv.Record, error) {
+	r, e := kv.Record{Key: keyPrefix + p.ID.String(), Version: versionOf(p)}, envelope{Format: format, Outline: outline(p)}
 	if !p.State.Gone() {
 		whole, err := json.Marshal(p)
 		if err != nil {
@@ -92,17 +89,16 @@ func (keys keyring) seal(p *project.Project) (raft.Record, error) {
 
 // entry is a record, with what this node makes of it.
 type entry struct {
-	record   raft.Record
+	record   kv.Record
 	project  *project.Project // only the outline if problem is set
 	sealedBy string           // seal.Key.ID
 	problem  error
 
-	unconfirmed bool      // read from the file; the project lacks its keys, which may have been withdrawn since
-	learned     time.Time // when this node heard of the commit; zero once its view of Raft has it
+	unconfirmed bool // from the node's copy; the project lacks its keys, which may have been withdrawn since
 }
 
 // idOf returns the project of a record, and false if the record is of another kind.
-func idOf(r raft.Record) (mesh.Project, bool) {
+func idOf(r kv.Record) (mesh.Project, bool) {
 	text, ok := strings.CutPrefix(r.Key, keyPrefix)
 	if !ok {
 		return "", false
@@ -120,7 +116,7 @@ func damaged(id mesh.Project, version uint64) *project.Project {
 	return p
 }
 
-func (keys keyring) open(id mesh.Project, r raft.Record) entry {
+func (keys keyring) open(id mesh.Project, r kv.Record) entry {
 	var e envelope
 	if json.Unmarshal([]byte(r.Data), &e) != nil || e.Format != format || e.Outline.ID != id || versionOf(&e.Outline) != r.Version {
 		return entry{record: r, project: damaged(id, r.Version), problem: errDamaged}
@@ -145,4 +141,16 @@ func (keys keyring) open(id mesh.Project, r raft.Record) entry {
 	}
 	opened.project.Closed = opened.problem != nil
 	return opened
+}
+
+// Opens reports whether a table has projects, and whether the seal keys decrypt all of them.
+func Opens(t *kv.Table, sealKeys ...string) (some, all bool) {
+	keys, err := newKeyring(sealKeys...)
+	for r := range t.All(keyPrefix) {
+		if id, ok := idOf(r); ok && (err != nil || keys.open(id, r).problem != nil) {
+			return true, false
+		}
+		some = true
+	}
+	return some, true
 }

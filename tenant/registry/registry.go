@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/cluster"
-	"github.com/meridian-sfu/meridian/cluster/raft"
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/tenant/project"
@@ -22,26 +22,18 @@ import (
 const (
 	putTimeout = 10 * time.Second // limits a change in Raft, with its repetitions
 	askTimeout = 5 * time.Second  // limits a request to another node
+	importPoll = 20 * time.Millisecond
 )
 
 // Config configures a Registry.
 type Config struct {
 	SealKey    string // encrypts records; if empty, no project can be changed
 	OldSealKey string // only decrypts records; optional
-	File       string // path of this node's copy of the records
-}
-
-// Store keeps records for the whole mesh. It is an *raft.Ownership.
-type Store interface {
-	Put(ctx context.Context, r raft.Record) error
-	Sync(ctx context.Context) error
-	CaughtUp() bool
-	Records() (all []raft.Record, known bool, changed <-chan struct{})
 }
 
 // Deps holds what the node provides.
 type Deps struct {
-	Store   Store
+	Store   *kv.Store
 	Cluster *cluster.Cluster
 	Table   *project.Table // The registry is its only writer.
 	// Check returns the problems of settings that only other parts can judge, each beginning with its field.
@@ -56,28 +48,32 @@ type Registry struct {
 	deps     Deps
 	log      *slog.Logger
 	keys     keyring
+	watcher  *kv.Watcher
+	deleted  sync.Map // the *project.Project of each ID in the state Deleted
 	states   *prometheus.GaugeVec
 	changing chan struct{} // capacity 1; full during a change by this node
 	toFollow chan struct{} // wakes follow
 	toPurge  chan struct{} // wakes runDeletions
 	followed atomic.Bool   // the table has been filled from Raft
 
-	tell      *cluster.Method[raft.Record, struct{}]
+	tell      *cluster.Method[kv.Record, struct{}]
 	askKeys   *cluster.Method[struct{}, []string]
 	askPurged *cluster.Method[struct{}, []mesh.Project]
 
-	mu         sync.Mutex             // held while the table is changed, so that sets are stored in order
-	entries    map[mesh.Project]entry // guarded by mu
-	purges     map[mesh.Project]int   // guarded by mu; how many purges of each project have succeeded on this node
-	unpurged   map[mesh.Project]error // guarded by mu; why the latest purge has failed
-	unsaved    error                  // guarded by mu; why the file is outdated
-	unimported error                  // guarded by mu; why Raft still lacks a project
-	undone     map[mesh.Project]bool  // guarded by mu; projects that Raft has taken back to an older version
+	// The fields below are guarded by mu. It is held while the table is changed, so that sets are stored in order.
+	mu       sync.Mutex
+	entries  map[mesh.Project]entry            // of all projects; no change walks through them
+	listed   map[mesh.Project]*project.Project // those of the next set
+	learned  map[mesh.Project]time.Time        // when this node heard of a commit that its store lacks
+	undone   map[mesh.Project]bool             // projects that Raft has taken back to an older version
+	deleting map[mesh.Project]*deletion
+	last     []lastPurge            // about in the order of their times
+	unpurged map[mesh.Project]error // why the latest purge has failed
 }
 
 var _ project.Manager = (*Registry)(nil)
 
-// New returns a registry, and fills the table from the file, without keys. Call it before the network runs.
+// New returns a registry, and fills the table from the node's copy, without keys. Call it before the network runs.
 func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*Registry, error) {
 	r := &Registry{
 		cfg: cfg, deps: deps, log: log,
@@ -85,7 +81,9 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*R
 			Name: "meridian_projects", Help: "Projects that this node knows, with the default one.",
 		}, []string{"state"}),
 		changing: make(chan struct{}, 1), toFollow: make(chan struct{}, 1), toPurge: make(chan struct{}, 1),
-		entries: map[mesh.Project]entry{}, purges: map[mesh.Project]int{}, unpurged: map[mesh.Project]error{}, undone: map[mesh.Project]bool{},
+		watcher: deps.Store.Watch(keyPrefix), entries: map[mesh.Project]entry{},
+		listed: map[mesh.Project]*project.Project{}, learned: map[mesh.Project]time.Time{},
+		undone: map[mesh.Project]bool{}, deleting: map[mesh.Project]*deletion{}, unpurged: map[mesh.Project]error{},
 	}
 	var err error
 	if r.keys, err = newKeyring(cfg.SealKey, cfg.OldSealKey); err != nil {
@@ -94,15 +92,11 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*R
 	if err := reg.Register(r.states); err != nil {
 		return nil, fmt.Errorf("registry: %w", err)
 	}
-	r.count(deps.Table.Current())
-	if err := r.load(); err != nil {
-		log.Error("the node's copy of the projects is not read: it waits for those in Raft", "err", err)
-	}
-	service := deps.Cluster.Service("projects", cluster.Limits{RequestBytes: 4 * raft.MaxRecordBytes, AnswerBytes: 1 << 20, Parallel: 64})
-	r.tell = cluster.NewMethod(service, "tell", askTimeout, func(_ context.Context, _ mesh.NodeID, record *raft.Record) (*struct{}, error) {
-		r.learn(*record)
-		return nil, nil
-	})
+	r.count(deps.Table.Current(), 0)
+	r.load()
+	limits := cluster.Limits{RequestBytes: 4 * kv.MaxValueBytes, AnswerBytes: 1 << 20, Parallel: 64}
+	service := deps.Cluster.Service("projects", limits)
+	r.tell = cluster.NewMethod(service, "tell", askTimeout, r.answerTell)
 	r.askKeys = cluster.NewMethod(service, "keys", askTimeout, r.answerKeys)
 	r.askPurged = cluster.NewMethod(service, "purged", askTimeout, r.answerPurged)
 	return r, nil
@@ -133,18 +127,23 @@ func (r *Registry) Problems() (list []Problem) {
 	say := func(urgent bool, format string, args ...any) {
 		list = append(list, Problem{fmt.Sprintf(format, args...), urgent})
 	}
-	closed := slices.DeleteFunc(slices.Sorted(maps.Keys(r.entries)), func(id mesh.Project) bool { return r.entries[id].problem == nil })
+	closed := slices.DeleteFunc(slices.Sorted(maps.Keys(r.listed)), func(id mesh.Project) bool {
+		return r.entries[id].problem == nil
+	})
 	if len(closed) > 0 {
 		say(true, "this node refuses the API keys of project %s (%d such projects in all), which it cannot open: %v", closed[0], len(closed), r.entries[closed[0]].problem)
 	}
 	if failed := slices.Sorted(maps.Keys(r.unpurged)); len(failed) > 0 {
 		say(false, "the data of project %s is not deleted yet, and this node keeps trying: %v", failed[0], r.unpurged[failed[0]])
 	}
-	if r.unsaved != nil {
-		say(false, "this node's copy of the projects is outdated, and so is a backup of it: %v", r.unsaved)
+	unsaved, unimported := r.deps.Store.Problems()
+	if unsaved != nil {
+		say(false, "this node's copy of the projects, ingresses and revocations is outdated, "+
+			"and so is a backup of it: %v", unsaved)
 	}
-	if r.unimported != nil {
-		say(true, "this node has projects from a backup that Raft lacks, and keeps trying to import them: %v", r.unimported)
+	if unimported != nil {
+		say(true, "this node has projects or ingresses from a backup that Raft lacks, and keeps trying to import them: %v",
+			unimported)
 	}
 	if undone := slices.Sorted(maps.Keys(r.undone)); len(undone) > 0 {
 		say(true, "Raft has an older version of project %s than this node had (%d such projects in all): check its keys and state; any change of it ends this warning", undone[0], len(undone))
@@ -152,19 +151,22 @@ func (r *Registry) Problems() (list []Problem) {
 	return list
 }
 
+// publishLocked stores the next set. That lists a deleted project for the last time, so that watchers see its end.
 func (r *Registry) publishLocked() {
-	all := make([]*project.Project, 0, len(r.entries))
-	for _, e := range r.entries {
-		all = append(all, e.project)
-	}
-	set := project.NewSet(all...)
+	set := project.NewSet(slices.Collect(maps.Values(r.listed))...).WithDeleted(func(id mesh.Project) *project.Project {
+		found, _ := r.deleted.Load(id)
+		p, _ := found.(*project.Project)
+		return p
+	})
 	r.deps.Table.Store(set)
-	r.count(set)
+	r.count(set, len(r.entries)-len(r.listed))
+	maps.DeleteFunc(r.listed, func(_ mesh.Project, p *project.Project) bool { return p.State == project.Deleted })
 	wait.Wake(r.toPurge)
 }
 
-func (r *Registry) count(set *project.Set) {
-	counts := map[project.State]int{project.Active: 0, project.Suspended: 0, project.Deleting: 0, project.Deleted: 0}
+func (r *Registry) count(set *project.Set, unlisted int) {
+	counts := map[project.State]int{project.Active: 0, project.Suspended: 0, project.Deleting: 0}
+	counts[project.Deleted] = unlisted
 	for _, p := range set.All() {
 		counts[p.State]++
 	}

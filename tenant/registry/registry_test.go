@@ -1,13 +1,10 @@
 package registry
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -23,90 +20,45 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/cluster/raft"
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/tenant/project"
 	"github.com/meridian-sfu/meridian/tenant/token"
 	"github.com/meridian-sfu/meridian/test/support/clustertest"
+	"github.com/meridian-sfu/meridian/test/support/kvtest"
 	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 const key1, key2 = "the first seal key", "the second seal key"
 
-// fakeRaft has the records of a group, with the rules of package ownership.
-type fakeRaft struct {
-	mu      sync.Mutex
-	records map[string]raft.Record
-	changed chan struct{}
-	refusal error
-}
-
-func (f *fakeRaft) Put(_ context.Context, r raft.Record) (err error) {
-	f.change(func() {
-		if current := f.records[r.Key]; f.refusal != nil {
-			err = f.refusal
-		} else if current != r && current.Version >= r.Version {
-			err = raft.ErrStaleVersion
-		} else {
-			f.records[r.Key] = r
-		}
-	})
-	return err
-}
-
-func (f *fakeRaft) Records() ([]raft.Record, bool, <-chan struct{}) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return slices.Collect(maps.Values(f.records)), true, f.changed
-}
-
-func (*fakeRaft) Sync(context.Context) error { return nil }
-
-func (*fakeRaft) CaughtUp() bool { return true }
-
-func (f *fakeRaft) change(edit func()) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	edit()
-	close(f.changed)
-	f.changed = make(chan struct{})
-}
-
-// deaf is the store of a node that hears nothing from Raft.
-type deaf struct{ Store }
-
-func (deaf) Records() ([]raft.Record, bool, <-chan struct{}) { return nil, false, nil }
-
-func (deaf) Sync(context.Context) error { return raft.ErrNoLeader }
-
-func (deaf) CaughtUp() bool { return false }
-
 type testMesh struct {
 	*clustertest.Mesh
-	t    *testing.T
-	raft *fakeRaft
+	t    testing.TB
+	raft *kvtest.Group
 	dir  string
 }
 
 func inMesh(t *testing.T, test func(*testing.T, *testMesh)) {
 	testbubble.Run(t, func(t *testing.T) {
-		test(t, &testMesh{clustertest.New(t), t, &fakeRaft{records: map[string]raft.Record{}, changed: make(chan struct{})}, t.TempDir()})
+		test(t, &testMesh{clustertest.New(t), t, kvtest.NewGroup(), t.TempDir()})
 	})
 }
 
 type testNode struct {
 	*Registry
 	node       *clustertest.Node
+	store      *kvtest.Node
 	stop       func()
 	purged     atomic.Int32
 	purgeFails atomic.Bool
 }
 
-func (m *testMesh) start(id mesh.NodeID, sealKey, oldSealKey string, store Store) *testNode {
-	n := &testNode{node: m.Add(id)}
+// start runs a node. Without a quorum it hears nothing from Raft.
+func (m *testMesh) start(id mesh.NodeID, sealKey, oldSealKey string, quorum bool) *testNode {
+	n := &testNode{node: m.Add(id), store: kvtest.Start(m.t, filepath.Join(m.dir, string(id)))}
 	var err error
-	n.Registry, err = New(Config{SealKey: sealKey, OldSealKey: oldSealKey, File: filepath.Join(m.dir, string(id), "projects.json")}, Deps{
-		Store: cmp.Or(store, Store(m.raft)), Cluster: n.node.Cluster, Table: project.NewTable(),
+	n.Registry, err = New(Config{SealKey: sealKey, OldSealKey: oldSealKey}, Deps{
+		Store: n.store.Store, Cluster: n.node.Cluster, Table: project.NewTable(),
 		Check: func(s *project.Settings) error {
 			if slices.Contains(s.Codecs, "video/none") {
 				return errors.New("settings.codecs: unknown")
@@ -122,11 +74,13 @@ func (m *testMesh) start(id mesh.NodeID, sealKey, oldSealKey string, store Store
 		},
 	}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	require.NoError(m.t, err)
-	n.node.Start()
+	if n.node.Start(); quorum {
+		n.store.Join(m.raft)
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = n.Run(ctx) })
-	n.stop = func() { cancel(); wg.Wait(); n.node.Stop() }
+	n.stop = func() { cancel(); wg.Wait(); n.store.Stop(); n.node.Stop() }
 	m.t.Cleanup(func() { cancel(); wg.Wait() })
 	time.Sleep(time.Second)
 	return n
@@ -162,7 +116,7 @@ func remove(p *project.Project) { p.State = project.Deleting }
 func TestLiveNodesHaveAChangeWhenItReturns(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
 		m.Delay(40 * time.Millisecond)
-		a, b, c := m.start("a", key1, "", nil), m.start("b", key1, "", deaf{m.raft}), m.start("c", key1, "", deaf{m.raft})
+		a, b, c := m.start("a", key1, "", true), m.start("b", key1, "", false), m.start("c", key1, "", false)
 		p := a.create(t, "shop")
 		require.Equal(t, project.Active, p.State)
 		require.EqualValues(t, 1, p.Version)
@@ -175,7 +129,7 @@ func TestLiveNodesHaveAChangeWhenItReturns(t *testing.T) {
 		require.Empty(t, b.get("shop").Keys)
 		require.Less(t, time.Since(began), askTimeout, "a silent node is not waited for")
 
-		text, err := os.ReadFile(c.cfg.File)
+		text, err := os.ReadFile(filepath.Join(m.dir, "a", kv.FileName))
 		require.NoError(t, err)
 		require.Contains(t, string(text), "project/shop")
 		for _, private := range []string{p.Keys[0].Secret, p.Name, "app.example.org"} {
@@ -186,7 +140,7 @@ func TestLiveNodesHaveAChangeWhenItReturns(t *testing.T) {
 
 func TestNoChangeIsLostInARace(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
-		a, b := m.start("a", key1, "", nil), m.start("b", key1, "", nil)
+		a, b := m.start("a", key1, "", true), m.start("b", key1, "", true)
 		a.create(t, "shop")
 		edits := 0
 		require.NoError(t, a.edit(t, "shop", func(p *project.Project) {
@@ -202,24 +156,25 @@ func TestNoChangeIsLostInARace(t *testing.T) {
 
 func TestTheFileGivesNoKeysAndFillsANewGroup(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
-		a := m.start("a", key1, "", nil)
+		a := m.start("a", key1, "", true)
 		p := a.create(t, "shop")
 		a.stop()
-		a = m.start("a", key1, "", deaf{m.raft})
+		a = m.start("a", key1, "", false)
 		require.False(t, a.CaughtUp())
 		require.Empty(t, a.get("shop").Keys)
 		require.Equal(t, p.Settings, a.get("shop").Settings)
 		require.ErrorIs(t, a.edit(t, "bank", nothing), project.ErrUnavailable, "it cannot tell that there is none")
 		a.stop()
 
-		m.raft.change(func() { clear(m.raft.records); m.raft.refusal = raft.ErrNoLeader })
-		a, b := m.start("a", key1, "", nil), m.start("b", key1, "", nil)
+		m.raft = kvtest.NewGroup()
+		m.raft.Refuse(kvtest.ErrNoQuorum)
+		a, b := m.start("a", key1, "", true), m.start("b", key1, "", true)
 		time.Sleep(2 * settleAfter)
 		require.Contains(t, a.problems(), "Raft lacks")
 		refused := a.edit(t, "shop", nothing)
 		require.ErrorIs(t, refused, project.ErrUnavailable)
 		require.ErrorContains(t, refused, "no quorum")
-		m.raft.change(func() { m.raft.refusal = nil })
+		m.raft.Refuse(nil)
 		time.Sleep(2 * settleAfter)
 		require.Equal(t, p, b.get("shop"))
 		require.Empty(t, a.Problems())
@@ -228,22 +183,20 @@ func TestTheFileGivesNoKeysAndFillsANewGroup(t *testing.T) {
 		other := &project.Project{ID: "shop", State: project.Suspended, Version: 1}
 		record, err := a.keys.seal(other)
 		require.NoError(t, err)
-		m.raft.change(func() { m.raft.records[record.Key] = record })
+		m.raft = kvtest.NewGroup()
+		require.NoError(t, kvtest.Start(t, "").Join(m.raft).Put(t.Context(), record))
+		a.store.Join(m.raft)
 		time.Sleep(time.Second)
 		require.Equal(t, other, a.get("shop"))
-
-		b.stop()
-		require.NoError(t, os.WriteFile(b.cfg.File, []byte("{"), 0o600))
-		require.Equal(t, other, m.start("b", key1, "", nil).get("shop"), "a damaged file is replaced")
 	})
 }
 
 func TestANodeWithAnotherKey(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
-		a := m.start("a", key1, "", nil)
+		a := m.start("a", key1, "", true)
 		a.create(t, "shop")
 		for _, wrong := range []struct{ key, cause string }{{"", "has no projects.seal_key"}, {key2, "is the key that sealed it"}} {
-			b := m.start("b", wrong.key, "", nil)
+			b := m.start("b", wrong.key, "", true)
 			require.Empty(t, b.get("shop").Keys)
 			require.True(t, b.get("shop").Closed)
 			require.False(t, a.get("shop").Closed)
@@ -259,7 +212,7 @@ func TestANodeWithAnotherKey(t *testing.T) {
 			b.stop()
 		}
 		a.stop()
-		b := m.start("b", key2, "", nil)
+		b := m.start("b", key2, "", true)
 		require.NoError(t, b.edit(t, "shop", remove), "a project whose key is lost can be deleted")
 		require.Empty(t, b.Problems())
 	})
@@ -267,14 +220,14 @@ func TestANodeWithAnotherKey(t *testing.T) {
 
 func TestReplacingTheSealKey(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
-		a, b := m.start("a", key1, key2, nil), m.start("b", key1, key2, nil)
+		a, b := m.start("a", key1, key2, true), m.start("b", key1, key2, true)
 		p := a.create(t, "shop")
 		a.stop()
-		a = m.start("a", key2, key1, nil)
+		a = m.start("a", key2, key1, true)
 		require.NoError(t, a.edit(t, "shop", nothing))
 		require.Equal(t, p.Keys, b.get("shop").Keys)
 		b.stop()
-		require.Equal(t, p.Keys, m.start("b", key2, "", nil).get("shop").Keys)
+		require.Equal(t, p.Keys, m.start("b", key2, "", true).get("shop").Keys)
 	})
 }
 
@@ -285,11 +238,14 @@ func TestASealedProjectPassesForNoOther(t *testing.T) {
 	r, err := keys.seal(&project.Project{ID: "shop", State: project.Active, Version: 1, Keys: []project.Key{newKey("shop")}})
 	require.NoError(t, err)
 	require.Len(t, keys.open("shop", r).project.Keys, 1)
-	text, err := json.Marshal(file{format, []keptRecord{{Key: r.Key, Version: r.Version, Data: r.Data}}})
-	require.NoError(t, err)
-	require.True(t, Opens(text, key2, key1))
-	require.False(t, Opens(text, key2, ""))
-	for id, moved := range map[mesh.Project]raft.Record{
+	var table kv.Table
+	require.NoError(t, table.Restore(r))
+	for want, secrets := range map[bool][]string{true: {key2, key1}, false: {key2, ""}} {
+		some, all := Opens(&table, secrets...)
+		require.True(t, some)
+		require.Equal(t, want, all)
+	}
+	for id, moved := range map[mesh.Project]kv.Record{
 		"shop": {Key: r.Key, Version: 2, Data: strings.Replace(r.Data, `"version":1`, `"version":2`, 1)},
 		"bank": {Key: keyPrefix + "bank", Version: 1, Data: strings.Replace(r.Data, `"shop"`, `"bank"`, 1)},
 		"cut":  {Key: keyPrefix + "cut", Version: 1, Data: r.Data[:20]},
@@ -299,13 +255,13 @@ func TestASealedProjectPassesForNoOther(t *testing.T) {
 		require.Empty(t, e.project.Keys)
 		require.True(t, e.project.Closed)
 	}
-	cut := keys.open("shop", raft.Record{Key: r.Key, Version: 1, Data: r.Data[:20]}).project
+	cut := keys.open("shop", kv.Record{Key: r.Key, Version: 1, Data: r.Data[:20]}).project
 	require.Greater(t, cut.Settings.Keep.Recordings.Or(time.Hour), 99*365*24*time.Hour, "it deletes nothing too early")
 }
 
 func TestDeletion(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
-		a, b, away := m.start("a", key1, "", nil), m.start("b", key1, "", nil), m.start("c", key1, "", nil)
+		a, b, away := m.start("a", key1, "", true), m.start("b", key1, "", true), m.start("c", key1, "", true)
 		p := a.create(t, "shop")
 		away.stop()
 		b.purgeFails.Store(true)
@@ -321,16 +277,16 @@ func TestDeletion(t *testing.T) {
 		time.Sleep(3 * retryPurgeAfter)
 		require.Equal(t, project.Deleted, a.get("shop").State)
 		require.Empty(t, b.Problems())
-		away, late := m.start("c", key1, "", nil), m.start("d", "", "", nil)
+		away, late := m.start("c", key1, "", true), m.start("d", "", "", true)
 		time.Sleep(2 * lastPurgeAfter)
 		for _, n := range []*testNode{a, b, away} {
-			require.EqualValues(t, allPurges, n.purged.Load())
+			require.EqualValues(t, purgesBeforeDeleted+1, n.purged.Load())
 		}
 		require.EqualValues(t, 1, late.purged.Load())
 		require.Equal(t, project.Deleted, late.get("shop").State, "that needs no seal key")
 
 		away.stop()
-		away = m.start("c", key1, "", nil)
+		away = m.start("c", key1, "", true)
 		require.Zero(t, away.purged.Load(), "a node that starts may not reach the database yet")
 		time.Sleep(3 * lastPurgeAfter)
 		require.EqualValues(t, 1, away.purged.Load(), "a restore may have brought rows back")
@@ -342,17 +298,18 @@ func TestDeletion(t *testing.T) {
 
 func TestAHigherVersionOutsideRaftBringsNoKeyBack(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
-		a := m.start("a", key1, "", nil)
+		a := m.start("a", key1, "", true)
 		withKey := a.create(t, "shop").Clone()
 		require.NoError(t, a.edit(t, "shop", func(p *project.Project) { p.Keys = nil }))
 		withKey.Version = 9 // as another group has made it
 		record, err := a.keys.seal(withKey)
 		require.NoError(t, err)
 
-		b := m.start("b", key1, "", deaf{m.raft})
-		b.learn(record)
+		b := m.start("b", key1, "", false)
+		require.NoError(t, b.store.Join(kvtest.NewGroup()).Put(t.Context(), record))
+		time.Sleep(time.Second)
 		b.stop()
-		b = m.start("b", key1, "", nil)
+		b = m.start("b", key1, "", true)
 		require.True(t, b.CaughtUp())
 		require.Empty(t, b.get("shop").Keys, "from its file")
 		require.Contains(t, b.problems(), "older version of project shop")
@@ -369,13 +326,13 @@ func TestAHigherVersionOutsideRaftBringsNoKeyBack(t *testing.T) {
 
 func TestTheDefaultProject(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
-		a := m.start("a", "", "", nil)
+		a := m.start("a", "", "", true)
 		require.NoError(t, a.edit(t, mesh.DefaultProject, nothing))
 		require.ErrorIs(t, a.edit(t, mesh.DefaultProject, func(p *project.Project) { p.Name = "ours" }), errNoSealKey)
-		require.NoFileExists(t, a.cfg.File)
+		require.NoFileExists(t, filepath.Join(m.dir, "a", kv.FileName))
 		a.stop()
 
-		a = m.start("a", key1, "", nil)
+		a = m.start("a", key1, "", true)
 		require.NoError(t, a.edit(t, mesh.DefaultProject, func(p *project.Project) {
 			p.Keys, p.Limits.Rooms, p.Settings.Regions = []project.Key{newKey(p.ID)}, 3, []mesh.Region{"eu-west"}
 		}))
@@ -389,8 +346,8 @@ func TestTheDefaultProject(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
-		a := m.start("a", key1, "", nil)
-		before := a.create(t, "shop")
+		a := m.start("a", key1, "", true)
+		before, tooLong := a.create(t, "shop"), strings.Repeat("k", kv.MaxValueBytes)
 		for field, f := range map[string]func(*project.Project){
 			"name":                       func(p *project.Project) { p.Name = "\xff" },
 			"state":                      func(p *project.Project) { p.State = project.Deleted },
@@ -407,7 +364,7 @@ func TestRefusals(t *testing.T) {
 			"settings.webhooks[0].key":   func(p *project.Project) { p.Settings.Webhooks[0].Key = "devkey" },
 			"settings.webhooks[1]":       func(p *project.Project) { p.Settings.Webhooks = slices.Repeat(p.Settings.Webhooks, 2) },
 			"settings.keep.history_days": func(p *project.Project) { p.Settings.Keep.History = -1 },
-			"settings":                   func(p *project.Project) { p.Settings.Push.APNs.Key = strings.Repeat("k", raft.MaxRecordBytes) },
+			"settings":                   func(p *project.Project) { p.Settings.Push.APNs.Key = tooLong },
 		} {
 			err := a.edit(t, "shop", f)
 			require.ErrorIs(t, err, project.ErrInvalid, field)
@@ -439,7 +396,7 @@ func TestRefusals(t *testing.T) {
 
 func TestAWebhookOutlivesItsKey(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
-		a := m.start("a", key1, "", nil)
+		a := m.start("a", key1, "", true)
 		a.create(t, "shop")
 		require.NoError(t, a.edit(t, "shop", func(p *project.Project) { p.Settings.Webhooks[0].Key = p.Keys[0].ID }))
 		require.NoError(t, a.edit(t, "shop", func(p *project.Project) { p.Keys[0] = newKey("shop") }))
@@ -449,18 +406,15 @@ func TestAWebhookOutlivesItsKey(t *testing.T) {
 
 func TestTheNumberOfProjectsIsLimited(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
-		a := m.start("a", key1, "", nil)
-		m.raft.change(func() {
-			for i := range project.Max - 1 {
-				p := &project.Project{ID: mesh.Project(fmt.Sprint("p", i)), State: project.Active, Version: 1}
-				if i == 0 {
-					p.State = project.Deleted
-				}
-				r, err := a.keys.seal(p)
-				assert.NoError(t, err)
-				m.raft.records[r.Key] = r
+		a := m.start("a", key1, "", true)
+		for i := range project.Max - 1 {
+			p := &project.Project{ID: mesh.Project(fmt.Sprint("p", i)), State: project.Active, Version: 1}
+			if i == 0 {
+				p.State = project.Deleted
 			}
-		})
+			r, err := a.keys.seal(p)
+			require.NoError(t, errors.Join(err, a.store.Put(t.Context(), r)))
+		}
 		a.create(t, "last")
 		_, err := a.Create(t.Context(), &project.Project{ID: "more"})
 		require.ErrorContains(t, err, "at most 256 projects")

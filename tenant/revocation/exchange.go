@@ -53,21 +53,21 @@ func (s *Store) fetchFromPartner(ctx context.Context) {
 	partners := cluster.Partners(s.cluster.Live(), s.cluster.Self())
 	for _, i := range rand.Perm(len(partners)) {
 		if s.fetch(ctx, partners[i]) {
+			ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+			_ = s.deps.Store.Sync(ctx) // for those that it has committed meanwhile
+			cancel()
 			return
 		}
 	}
 }
 
-// fetch requests the revocations that this node lacks from another one. It reports false if it should be repeated.
+// fetch requests the revocations that another node has, and Raft may lack. It reports false if it should be repeated.
 func (s *Store) fetch(ctx context.Context, peer mesh.NodeID) bool {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	s.mu.RLock()
-	digests := slices.Clone(s.digests[:])
-	s.mu.RUnlock()
 	stream, err := s.exchange.Open(ctx, peer)
 	if err == nil {
-		err = stream.Send(&pb.Question{Digests: digests})
+		err = stream.Send(&pb.Question{})
 	}
 	for a := (&pb.Answer{More: true}); err == nil && a.GetMore(); {
 		if a, err = stream.Receive(); err == nil {
@@ -80,7 +80,7 @@ func (s *Store) fetch(ctx context.Context, peer mesh.NodeID) bool {
 	return err == nil
 }
 
-// answer stores the records of a question, or else sends those in the groups whose digests differ.
+// answer stores the records of a question, or else sends those that Raft may lack. Release 0.4 sends all.
 func (s *Store) answer(q *pb.Question, send func(*pb.Answer) error) error {
 	if len(q.GetRecords()) > 0 {
 		if err := s.addEncoded(q.GetRecords()); err != nil {
@@ -88,8 +88,10 @@ func (s *Store) answer(q *pb.Question, send func(*pb.Answer) error) error {
 		}
 		return send(&pb.Answer{})
 	}
-	theirs := q.GetDigests()
-	list := s.list(func(group int, digest uint64) bool { return group >= len(theirs) || theirs[group] != digest })
+	var list []record
+	for r := range s.deps.Store.Pending(keyPrefix) {
+		list = append(list, recordOf(r))
+	}
 	for {
 		n := min(len(list), batchRecords)
 		a := &pb.Answer{Records: appendRecords(nil, list[:n]), More: len(list) > n}

@@ -2,7 +2,11 @@ package revocation
 
 import (
 	"bytes"
+	"context"
+	"fmt"
 	"time"
+
+	"github.com/meridian-sfu/meridian/cluster/kv"
 )
 
 // This file makes room in a full list without forgetting anything. A project's floor is one record that revokes all its
@@ -14,6 +18,9 @@ const (
 	foreignAge = 366 * 24 * time.Hour // those of the others, which may have been deleted
 )
 
+// maxDropped limits the records that one request deletes. The others go when room is needed again.
+const maxDropped = 32768
+
 // floorPrefix and a project's tag are the key of its floor.
 const floorPrefix = "\x00floor\x00\x00\x00\x00"
 
@@ -24,40 +31,46 @@ func floorKey(t tag) (k key) {
 
 func (k key) isFloor() bool { return bytes.HasPrefix(k[:], []byte(floorPrefix)) }
 
-// coveredLocked reports whether a floor replaces a record.
-func (s *Store) coveredLocked(r record) bool {
-	floor, ok := s.before[floorKey(r.key.project())]
-	return ok && !r.key.isFloor() && r.time() <= floor
+// covered reports whether a floor replaces a record.
+func (s *Store) covered(r record) bool {
+	floor := s.before(floorKey(r.key.project()))
+	return floor != 0 && !r.key.isFloor() && r.time() <= floor
 }
 
-// floorsFor returns the floors that make room for a project.
-func (s *Store) floorsFor(own tag, now time.Time) (floors []record) {
+// makeRoom commits floors for records of one project, and returns them. Errors: ErrFull, ErrNotCommitted.
+func (s *Store) makeRoom(ctx context.Context, news []record) ([]record, error) {
+	s.makingRoom.Lock()
+	defer s.makingRoom.Unlock()
+	if s.checkRoom(news) == nil {
+		return nil, nil
+	}
+	floors, old := s.floorsFor(news[0].key.project(), time.Now())
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	if err := s.commit(ctx, floors); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNotCommitted, err)
+	}
+	_ = s.deps.Store.Delete(ctx, old...) // A part of them may be enough.
+	return floors, s.checkRoom(news)
+}
+
+// floorsFor returns the floors that make room for a project, and some of the records that they replace.
+func (s *Store) floorsFor(own tag, now time.Time) (floors []record, old []kv.Record) {
 	latest := map[tag]int64{}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for k, before := range s.before {
-		t, at, age := k.project(), record{k, before}.time(), foreignAge
+	for stored := range s.deps.Store.All(keyPrefix) {
+		r := recordOf(stored)
+		t, at, age := r.key.project(), r.time(), foreignAge
 		if t == own {
 			age = ownAge
 		}
-		if !k.isFloor() && at < now.Add(-age).Unix() {
-			latest[t] = max(latest[t], at)
+		if !r.key.isFloor() && at < now.Add(-age).Unix() {
+			if latest[t] = max(latest[t], at); len(old) < maxDropped {
+				old = append(old, stored)
+			}
 		}
 	}
 	for t, at := range latest {
 		floors = append(floors, record{floorKey(t), at})
 	}
-	return floors
-}
-
-// dropCoveredLocked removes the records that floors replace.
-func (s *Store) dropCoveredLocked() {
-	for k, before := range s.before {
-		if r := (record{k, before}); s.coveredLocked(r) {
-			delete(s.before, k)
-			delete(s.uncommitted, k)
-			s.count(k, -1)
-			s.digests[k[0]] -= r.digest()
-		}
-	}
+	return floors, old
 }

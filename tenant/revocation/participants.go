@@ -26,32 +26,25 @@ func (s *Store) Remove(ctx context.Context, room mesh.RoomName, who mesh.Identit
 
 // Refuses reports whether a participant's token is revoked.
 func (s *Store) Refuses(room mesh.RoomName, who mesh.Identity, d mesh.TokenDate) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if len(s.before) == 0 {
-		return false
-	}
 	all := keyOf(room, who)
 	switch {
-	case d.Start < s.before[all], d.Start < s.before[floorKey(all.project())]:
+	case d.Start < s.before(all), d.Start < s.before(floorKey(all.project())):
 		return true
 	case d.Start > 0:
-		return d.Start < s.before[datedTokens.key(room, who)]
+		return d.Start < s.before(datedTokens.key(room, who))
 	}
-	return d.Expiry < s.before[undatedTokens.key(room, who)]
+	return d.Expiry < s.before(undatedTokens.key(room, who))
 }
 
 // Deny takes permissions from a participant's tokens from before the cutoff, and from those of earlier calls. It
 // replaces what those calls took, so with a zero Cutoff it gives permissions back. Errors: as Revoke.
 func (s *Store) Deny(ctx context.Context, room mesh.RoomName, who mesh.Identity, c Cutoff, d mesh.Denial) error {
 	var news []record
-	s.mu.RLock()
 	for k, before := range map[key]int64{datedDenial.key(room, who): c.Start, undatedDenial.key(room, who): c.Expiry} {
-		if old := s.before[k]; old != 0 || before != 0 {
+		if old := s.before(k); old != 0 || before != 0 {
 			news = append(news, denialRecord(k, old, before, d))
 		}
 	}
-	s.mu.RUnlock()
 	if len(news) == 0 {
 		return nil
 	}
@@ -60,14 +53,9 @@ func (s *Store) Deny(ctx context.Context, room mesh.RoomName, who mesh.Identity,
 
 // Denied returns the permissions that were taken from a participant's token.
 func (s *Store) Denied(room mesh.RoomName, who mesh.Identity, d mesh.TokenDate) mesh.Denial {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if len(s.before) == 0 {
-		return 0
-	}
-	r, date := record{before: s.before[datedDenial.key(room, who)]}, d.Start
+	r, date := record{before: s.before(datedDenial.key(room, who))}, d.Start
 	if d.Start == 0 {
-		if before, ok := s.before[undatedDenial.key(room, who)]; ok {
+		if before := s.before(undatedDenial.key(room, who)); before != 0 {
 			r.before, date = before, d.Expiry
 		}
 	}

@@ -16,7 +16,7 @@ func TestLatestDenialHolds(t *testing.T) {
 		now := time.Now().Unix()
 		old, later := mesh.TokenDate{Start: now}, mesh.TokenDate{Start: now + 1}
 		require.NoError(t, a.Deny(c.t.Context(), "r", "alice", Cutoff{}, 3))
-		require.Empty(t, a.before, "nothing to give back")
+		require.Zero(t, a.table.Count("revoked"), "nothing to give back")
 		require.NoError(t, a.Deny(c.t.Context(), "r", "alice", Cutoff{Start: now + 1}, 7))
 		require.NoError(t, b.Deny(c.t.Context(), "r", "alice", Cutoff{}, 1), "in the same second, at another node")
 		a.stop()
@@ -32,7 +32,7 @@ func TestLatestDenialHolds(t *testing.T) {
 
 func TestFullListForgetsNothing(t *testing.T) {
 	withCluster(t, func(c *stores) {
-		a, b, now := c.startWithTable("a", true), c.startWithTable("b", true), time.Now()
+		a, b, now := c.start("a"), c.start("b"), time.Now()
 		shop, radio := mesh.Project("shop").Room("r"), mesh.Project("radio").Room("r")
 		daysAgo := func(n int) mesh.TokenDate { return mesh.TokenDate{Start: now.AddDate(0, 0, -n).Unix()} }
 		for _, room := range []mesh.RoomName{shop, radio} {
@@ -44,12 +44,12 @@ func TestFullListForgetsNothing(t *testing.T) {
 			list[i] = record{keyOf(shop, ""), daysAgo(50).Start}
 			binary.BigEndian.PutUint32(list[i].key[:], uint32(i))
 		}
-		_, err := a.take(list)
-		require.NoError(t, err)
+		require.NoError(t, a.commit(c.t.Context(), list))
 
 		require.NoError(t, a.Remove(c.t.Context(), shop, "new", Cutoff{Start: now.Unix() + 1}))
 		for _, n := range []*node{a, b, c.startWithTable("late", true)} {
-			require.Len(t, n.list(nil), 4)
+			require.InDelta(t, Max/2-maxDropped, n.table.Count("revoked"), 5)
+			require.True(t, n.Refuses(shop, "any", daysAgo(51)))
 			require.True(t, n.Refuses(shop, "old", daysAgo(41)))
 			require.True(t, n.Refuses(shop, "recent", daysAgo(11)))
 			require.True(t, n.Refuses(shop, "new", daysAgo(0)))

@@ -2,14 +2,16 @@ package revocation
 
 import (
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/binary"
 	"errors"
-	"hash/fnv"
+	"strings"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// A record, in the file and between nodes:
+// A record between nodes:
 //
 //	+------------------------------------------+-----------------------------+
 //	| SHA-256 of room and identity, 16 octets  | Unix time, 8 octets, signed |
@@ -22,7 +24,11 @@ import (
 // A denial has more in place of the time, in such an order that the latest is the highest:
 //
 //	| 0 | 1 | Unix time, 36 bits | number of the change, 16 bits | mesh.Denial, 10 bits |
+//
+// In the key-value store the first part is the key, in base64 after keyPrefix, and the second is the version.
 const recordBytes = 24
+
+const keyPrefix = "revoked/"
 
 // key stands for a participant of a room.
 type key [16]byte
@@ -130,12 +136,23 @@ func parseRecords(b []byte) ([]record, error) {
 	return list, nil
 }
 
-// groups is the number of parts into which lists are divided for comparison, by the first byte of the key.
-const groups = 256
+func (k key) stored() string { return keyPrefix + base64.RawURLEncoding.EncodeToString(k[:]) }
 
-// digest is added to the digest of a record's group when the record is added or removed. The order does not matter.
-func (r record) digest() uint64 {
-	h := fnv.New64a()
-	_, _ = h.Write(appendRecord(make([]byte, 0, recordBytes), r)) // never fails
-	return h.Sum64()
+func (r record) stored() kv.Record {
+	return kv.Record{Key: r.key.stored(), Version: uint64(max(r.before, 1))} // #nosec G115 -- positive
+}
+
+func storedRecords(list []record) []kv.Record {
+	out := make([]kv.Record, len(list))
+	for i, r := range list {
+		out[i] = r.stored()
+	}
+	return out
+}
+
+func recordOf(stored kv.Record) record {
+	r := record{before: int64(stored.Version)} // #nosec G115 -- the same bits
+	hash, _ := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(stored.Key, keyPrefix))
+	copy(r.key[:], hash)
+	return r
 }

@@ -3,11 +3,10 @@ package revocation
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,66 +17,22 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/revocationpb"
 	"github.com/meridian-sfu/meridian/test/support/clustertest"
+	"github.com/meridian-sfu/meridian/test/support/kvtest"
 	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 // stores are the nodes of a test.
 type stores struct {
 	*clustertest.Mesh
-	t   *testing.T
-	dir string
-
-	mu      sync.Mutex
-	values  map[string]string // of the table
-	changed chan struct{}
-}
-
-// table is the view that a node has of the table. Without a quorum it sees and changes nothing.
-type table struct {
-	*stores
-	of *clustertest.Node
-}
-
-func (t table) Update(_ context.Context, key string, change func(string) (string, error)) (err error) {
-	if t.of.NoQuorum.Load() {
-		return errors.New("no leader")
-	}
-	defer t.announce()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.values[key], err = change(t.values[key])
-	return err
-}
-
-func (t table) Read(each func(key, value string)) (bool, <-chan struct{}) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.of.NoQuorum.Load() {
-		return false, t.changed
-	}
-	for key, value := range t.values {
-		each(key, value)
-	}
-	return true, t.changed
-}
-
-func (c *stores) announce() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	close(c.changed)
-	c.changed = make(chan struct{})
-}
-
-func (c *stores) startWithTable(id mesh.NodeID, quorum bool) *node {
-	p := c.Add(id)
-	p.NoQuorum.Store(!quorum)
-	defer time.Sleep(2 * time.Second)
-	return c.run(id, p, Deps{Cluster: p.Cluster, Table: table{c, p}})
+	t    *testing.T
+	dir  string
+	raft *kvtest.Group
 }
 
 type node struct {
 	*Store
 	process *clustertest.Node
+	table   *kvtest.Node
 	changes atomic.Int32
 	stop    func()
 }
@@ -86,18 +41,18 @@ func (c *stores) start(id mesh.NodeID) *node { return c.startWithTable(id, true)
 
 // startFromFile starts a node after the loss of the table.
 func (c *stores) startFromFile(id mesh.NodeID) *node {
-	clear(c.values)
+	c.raft = kvtest.NewGroup()
 	return c.start(id)
 }
 
-func (c *stores) run(id mesh.NodeID, p *clustertest.Node, deps Deps) *node {
-	n := &node{process: p}
-	cfg := DefaultConfig()
-	cfg.File = filepath.Join(c.dir, string(id), "revocations")
-	deps.Changed = func() { n.changes.Add(1) }
-	var err error
-	n.Store, err = New(cfg, deps, slog.New(slog.DiscardHandler))
-	require.NoError(c.t, err)
+func (c *stores) startWithTable(id mesh.NodeID, quorum bool) *node {
+	p := c.Add(id)
+	n := &node{process: p, table: kvtest.Start(c.t, filepath.Join(c.dir, string(id)))}
+	defer time.Sleep(2 * time.Second)
+	deps := Deps{Cluster: p.Cluster, Store: n.table.Store, Changed: func() { n.changes.Add(1) }}
+	if n.Store = New(DefaultConfig(), deps, slog.New(slog.DiscardHandler)); quorum {
+		n.table.Join(c.raft)
+	}
 	p.Start()
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var running sync.WaitGroup
@@ -105,6 +60,7 @@ func (c *stores) run(id mesh.NodeID, p *clustertest.Node, deps Deps) *node {
 	n.stop = sync.OnceFunc(func() {
 		cancel()
 		running.Wait()
+		n.table.Stop()
 		p.Stop()
 	})
 	c.t.Cleanup(n.stop)
@@ -114,7 +70,7 @@ func (c *stores) run(id mesh.NodeID, p *clustertest.Node, deps Deps) *node {
 func withCluster(t *testing.T, f func(*stores)) {
 	dir := t.TempDir()
 	testbubble.Run(t, func(t *testing.T) {
-		f(&stores{Mesh: clustertest.New(t), t: t, dir: dir, values: map[string]string{}, changed: make(chan struct{})})
+		f(&stores{Mesh: clustertest.New(t), t: t, dir: dir, raft: kvtest.NewGroup()})
 	})
 }
 
@@ -134,7 +90,7 @@ func TestRevocationsReachEveryNode(t *testing.T) {
 		}
 
 		away.process.Cut(a.process, b.process)
-		away.process.NoQuorum.Store(true)
+		away.table.Cut()
 		began := time.Now()
 		err := b.Revoke(c.t.Context(), "r", "bob", issued.Add(time.Second))
 		var missing *UnconfirmedError
@@ -147,8 +103,7 @@ func TestRevocationsReachEveryNode(t *testing.T) {
 		require.True(t, a.Revoked("r", "bob", issued))
 		require.False(t, away.Revoked("r", "bob", issued))
 		c.Switch.Heal()
-		away.process.NoQuorum.Store(false)
-		c.announce()
+		away.table.Join(c.raft)
 		time.Sleep(15 * time.Second)
 		require.True(t, away.Revoked("r", "bob", issued))
 		require.EqualValues(t, 2, away.changes.Load())
@@ -159,22 +114,15 @@ func TestRevocationsReachEveryNode(t *testing.T) {
 	})
 }
 
-// The file has all revocations, as a backup needs it.
+// The node's copy has all revocations, as a backup needs it.
 func TestRevocationsAreKept(t *testing.T) {
 	withCluster(t, func(c *stores) {
 		issued := time.Now()
 		a := c.start("a")
-		for i := range 150 { // the same participant: the file has to be rewritten
+		for i := range 150 {
 			require.NoError(t, a.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Duration(i)*time.Second)))
 		}
-		info, err := os.Stat(a.cfg.File)
-		require.NoError(t, err)
-		require.Less(t, info.Size(), int64(110*recordBytes))
 		a.stop()
-		f, err := os.OpenFile(a.cfg.File, os.O_APPEND|os.O_WRONLY, 0)
-		require.NoError(t, err)
-		_, err = f.WriteString("written in part")
-		require.NoError(t, errors.Join(err, f.Close()))
 
 		a = c.startFromFile("a")
 		require.True(t, a.Revoked("r", "alice", issued.Add(148*time.Second)))
@@ -190,49 +138,19 @@ func TestRevocationsAreKept(t *testing.T) {
 	})
 }
 
-// A disk that refuses writes does not prevent a revocation. The file gets it later.
-func TestFullDisk(t *testing.T) {
-	withCluster(t, func(c *stores) {
-		a := c.start("a")
-		good := a.file.name
-		setFile := func(name string) {
-			a.storing.Lock()
-			defer a.storing.Unlock()
-			a.file.name = name
-		}
-		setFile(filepath.Join("/dev/null", "revocations"))
-		issued := time.Now()
-		require.NoError(t, a.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Second)))
-		require.True(t, a.Revoked("r", "alice", issued))
-		setFile(good)
-		time.Sleep(2 * DefaultConfig().Interval)
-		a.stop()
-		require.True(t, c.startFromFile("a").Revoked("r", "alice", issued))
-	})
-}
-
-func TestForeignFile(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "revocations")
-	require.NoError(t, os.WriteFile(name, []byte("meridian revocations 2\n"), 0o600))
-	_, err := New(Config{File: name}, Deps{}, slog.New(slog.DiscardHandler))
-	require.ErrorContains(t, err, name)
-}
-
-// Two nodes with many revocations exchange only the groups that differ, in several messages.
+// A node that starts gets what its partner has not committed yet, in several messages.
 func TestLongLists(t *testing.T) {
 	withCluster(t, func(c *stores) {
-		a, b := c.start("a"), c.start("b")
+		a := c.startWithTable("a", false)
 		var list []record
 		for i := range batchRecords + 5 {
 			list = append(list, record{keyOf("r", mesh.Identity(fmt.Sprint(i))), time.Now().Unix() + 1})
 		}
 		require.NoError(t, a.add(list))
-		require.True(t, b.fetch(c.t.Context(), "a"))
-		require.Equal(t, a.before, b.before)
-		require.Equal(t, a.digests, b.digests)
-		require.NoError(t, a.add([]record{{keyOf("r", "new"), time.Now().Unix()}}))
-		differing := a.list(func(group int, digest uint64) bool { return b.digests[group] != digest })
-		require.Less(t, len(differing), 1000)
+		b := c.startWithTable("b", false)
+		b.table.Join(c.raft)
+		<-b.CaughtUp()
+		require.Equal(t, len(list), len(slices.Collect(b.table.All(keyPrefix))))
 	})
 }
 
@@ -248,9 +166,8 @@ func TestRevocationIsCommittedLater(t *testing.T) {
 			t.Fatal("caught up without a quorum")
 		default:
 		}
-		b.process.NoQuorum.Store(false)
-		c.announce()
-		time.Sleep(b.cfg.Interval)
+		b.table.Join(c.raft)
+		time.Sleep(5 * time.Second)
 		b.stop()
 		late := c.startWithTable("late", true)
 		<-late.CaughtUp()
@@ -268,8 +185,7 @@ func TestUncommittedRevocationsReachTheTable(t *testing.T) {
 				old.stop()
 			}
 			n := c.startWithTable(by, false)
-			n.process.NoQuorum.Store(false)
-			c.announce()
+			n.table.Join(c.raft)
 			time.Sleep(time.Second)
 			require.NoError(t, n.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Second)), "an earlier time changes nothing")
 			n.stop()
@@ -280,15 +196,15 @@ func TestUncommittedRevocationsReachTheTable(t *testing.T) {
 }
 
 func FuzzQuestion(f *testing.F) {
-	f.Add(appendRecords(nil, []record{{keyOf("r", "alice"), 1 << 40}}), uint64(3))
-	f.Add([]byte("short"), uint64(0))
-	f.Fuzz(func(t *testing.T, records []byte, digest uint64) {
-		s := &Store{before: map[key]int64{}, uncommitted: map[key]int64{}}
-		s.file.name = filepath.Join(t.TempDir(), "r")
-		q := &pb.Question{Records: records, Digests: []uint64{digest}}
+	f.Add(appendRecords(nil, []record{{keyOf("r", "alice"), 1 << 40}}))
+	f.Add([]byte("short"))
+	f.Fuzz(func(t *testing.T, records []byte) {
+		table := kvtest.Start(t, "")
+		s := &Store{deps: Deps{Store: table.Store}, watcher: table.Watch(keyPrefix), tagged: map[tag]int{}}
+		q := &pb.Question{Records: records}
 		err := s.answer(q, func(*pb.Answer) error { return nil })
 		require.Equal(t, len(records)%recordBytes != 0, err != nil)
-		require.LessOrEqual(t, len(s.before), len(records)/recordBytes)
+		require.LessOrEqual(t, s.total, len(records)/recordBytes)
 	})
 }
 
@@ -301,8 +217,7 @@ func TestOneProjectCannotTakeAllPlaces(t *testing.T) {
 			list[i] = record{first, now.Unix()}
 			binary.BigEndian.PutUint32(list[i].key[:], uint32(i))
 		}
-		_, err := a.take(list)
-		require.NoError(c.t, err)
+		require.NoError(c.t, a.commit(c.t.Context(), list))
 		require.NoError(c.t, a.Revoke(c.t.Context(), shop, "last", now))
 		require.ErrorIs(c.t, a.Revoke(c.t.Context(), shop, "further", now), ErrFull)
 		require.NoError(c.t, a.Revoke(c.t.Context(), shop, "last", now.Add(time.Second)), "this takes no place")

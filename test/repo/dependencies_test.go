@@ -35,6 +35,8 @@ var exclusive = map[string][]string{
 	"github.com/hashicorp/serf": {"gossip"},
 	// has a replaceable transport and a log on disk; with etcd's Raft we would have to write both
 	"github.com/hashicorp/raft": {"cluster/raft"},
+	// ordered, with copies in constant time; etcd's index uses it, and memberlist links it already
+	"github.com/google/btree": {"cluster/kv"},
 	// reads the databases that operators have
 	"github.com/oschwald/": {"geo"},
 	// the only writer of the format

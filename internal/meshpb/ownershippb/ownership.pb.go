@@ -605,6 +605,158 @@ func (x *Record) GetData() []byte {
 	return nil
 }
 
+// Change writes one record of an upgraded table. With a version it replaces a lower one. Without, it requires the version
+// expect, and empty data deletes the record.
+type Change struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	Data          []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	Expect        uint64                 `protobuf:"varint,4,opt,name=expect,proto3" json:"expect,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Change) Reset() {
+	*x = Change{}
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Change) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Change) ProtoMessage() {}
+
+func (x *Change) ProtoReflect() protoreflect.Message {
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Change.ProtoReflect.Descriptor instead.
+func (*Change) Descriptor() ([]byte, []int) {
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Change) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Change) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Change) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *Change) GetExpect() uint64 {
+	if x != nil {
+		return x.Expect
+	}
+	return 0
+}
+
+// Write has changes of one space of the key-value store.
+type Write struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Changes       []*Change              `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Write) Reset() {
+	*x = Write{}
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Write) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Write) ProtoMessage() {}
+
+func (x *Write) ProtoReflect() protoreflect.Message {
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Write.ProtoReflect.Descriptor instead.
+func (*Write) Descriptor() ([]byte, []int) {
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Write) GetChanges() []*Change {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+// Upgrade converts the records from the format of release 0.4, which is refused from then on.
+type Upgrade struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Upgrade) Reset() {
+	*x = Upgrade{}
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Upgrade) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Upgrade) ProtoMessage() {}
+
+func (x *Upgrade) ProtoReflect() protoreflect.Message {
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Upgrade.ProtoReflect.Descriptor instead.
+func (*Upgrade) Descriptor() ([]byte, []int) {
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{9}
+}
+
 // Command is an entry of the Raft log.
 type Command struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -617,6 +769,8 @@ type Command struct {
 	//	*Command_Spend
 	//	*Command_Describe
 	//	*Command_Put
+	//	*Command_Write
+	//	*Command_Upgrade
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -624,7 +778,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[7]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -636,7 +790,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[7]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -649,7 +803,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{7}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -720,6 +874,24 @@ func (x *Command) GetPut() *Record {
 	return nil
 }
 
+func (x *Command) GetWrite() *Write {
+	if x != nil {
+		if x, ok := x.Op.(*Command_Write); ok {
+			return x.Write
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetUpgrade() *Upgrade {
+	if x != nil {
+		if x, ok := x.Op.(*Command_Upgrade); ok {
+			return x.Upgrade
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -745,7 +917,16 @@ type Command_Describe struct {
 }
 
 type Command_Put struct {
+	// Until the table is upgraded.
 	Put *Record `protobuf:"bytes,7,opt,name=put,proto3,oneof"`
+}
+
+type Command_Write struct {
+	Write *Write `protobuf:"bytes,8,opt,name=write,proto3,oneof"`
+}
+
+type Command_Upgrade struct {
+	Upgrade *Upgrade `protobuf:"bytes,9,opt,name=upgrade,proto3,oneof"`
 }
 
 func (*Command_Claim) isCommand_Op() {}
@@ -760,11 +941,16 @@ func (*Command_Describe) isCommand_Op() {}
 
 func (*Command_Put) isCommand_Op() {}
 
+func (*Command_Write) isCommand_Op() {}
+
+func (*Command_Upgrade) isCommand_Op() {}
+
 // SnapshotHeader begins a snapshot of the table. The given numbers of Entry, Spent, Settings and Record messages follow in this order,
 // each length-delimited.
 type SnapshotHeader struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Version uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 2 if the table is upgraded, otherwise 1.
+	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// The highest epoch so far.
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Raft index of the last command in the snapshot.
@@ -779,7 +965,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[8]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -791,7 +977,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[8]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -804,7 +990,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{8}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -867,7 +1053,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[9]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -879,7 +1065,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[9]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -892,7 +1078,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{9}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Settings) GetRoom() string {
@@ -921,7 +1107,7 @@ type Spent struct {
 
 func (x *Spent) Reset() {
 	*x = Spent{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[10]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -933,7 +1119,7 @@ func (x *Spent) String() string {
 func (*Spent) ProtoMessage() {}
 
 func (x *Spent) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[10]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -946,7 +1132,7 @@ func (x *Spent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spent.ProtoReflect.Descriptor instead.
 func (*Spent) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{10}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Spent) GetToken() string {
@@ -972,18 +1158,21 @@ func (x *Spent) GetSpender() string {
 
 // RaftHello is the first message on every Raft stream, sent by the node that opened it.
 type RaftHello struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Version   uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	ClusterId string                 `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 0 in an upgraded group, so that release 0.4 refuses the stream.
+	Version   uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	ClusterId string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// If set, the stream carries nothing else. Earlier releases ignore it.
-	Silence       *Silence `protobuf:"bytes,3,opt,name=silence,proto3" json:"silence,omitempty"`
+	Silence *Silence `protobuf:"bytes,3,opt,name=silence,proto3" json:"silence,omitempty"`
+	// As in gossip; 0 from release 0.4.
+	Protocol      uint32 `protobuf:"varint,4,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RaftHello) Reset() {
 	*x = RaftHello{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[11]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +1184,7 @@ func (x *RaftHello) String() string {
 func (*RaftHello) ProtoMessage() {}
 
 func (x *RaftHello) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[11]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +1197,7 @@ func (x *RaftHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftHello.ProtoReflect.Descriptor instead.
 func (*RaftHello) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{11}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RaftHello) GetVersion() uint32 {
@@ -1032,6 +1221,13 @@ func (x *RaftHello) GetSilence() *Silence {
 	return nil
 }
 
+func (x *RaftHello) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
+}
+
 // Silence says that a voter no longer hears its leader.
 type Silence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1044,7 +1240,7 @@ type Silence struct {
 
 func (x *Silence) Reset() {
 	*x = Silence{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[12]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1056,7 +1252,7 @@ func (x *Silence) String() string {
 func (*Silence) ProtoMessage() {}
 
 func (x *Silence) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[12]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1069,7 +1265,7 @@ func (x *Silence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Silence.ProtoReflect.Descriptor instead.
 func (*Silence) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{12}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Silence) GetTerm() uint64 {
@@ -1097,7 +1293,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[13]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1305,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[13]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1318,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{13}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Watch) GetSettings() bool {
@@ -1143,7 +1339,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[14]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1155,7 +1351,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[14]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1168,7 +1364,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{14}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Probe) GetStopping() bool {
@@ -1191,14 +1387,16 @@ type Request struct {
 	//	*Request_Probe
 	Body isRequest_Body `protobuf_oneof:"body"`
 	// W3C Trace Context of the join the request is part of; empty if it is not traced.
-	Traceparent   string `protobuf:"bytes,6,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Traceparent string `protobuf:"bytes,6,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	// As in gossip; 0 from release 0.4.
+	Protocol      uint32 `protobuf:"varint,7,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[15]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1210,7 +1408,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[15]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1223,7 +1421,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{15}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Request) GetVersion() uint32 {
@@ -1279,6 +1477,13 @@ func (x *Request) GetTraceparent() string {
 		return x.Traceparent
 	}
 	return ""
+}
+
+func (x *Request) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
 }
 
 type isRequest_Body interface {
@@ -1337,7 +1542,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[16]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1349,7 +1554,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[16]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1362,7 +1567,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{16}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Group) GetClusterId() string {
@@ -1482,7 +1687,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[17]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1494,7 +1699,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[17]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1507,7 +1712,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{17}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Response) GetVersion() uint32 {
@@ -1576,14 +1781,18 @@ type WatchFrame struct {
 	// Present in heartbeats.
 	Group *Group `protobuf:"bytes,8,opt,name=group,proto3" json:"group,omitempty"`
 	// In a frame without rooms. Older releases ignore it.
-	Record        *Record `protobuf:"bytes,9,opt,name=record,proto3" json:"record,omitempty"`
+	Record *Record `protobuf:"bytes,9,opt,name=record,proto3" json:"record,omitempty"`
+	// In a frame without rooms, from an upgraded table. With reset, its changes are records of that table.
+	Write *Write `protobuf:"bytes,10,opt,name=write,proto3" json:"write,omitempty"`
+	// With reset: the table is upgraded.
+	Upgraded      bool `protobuf:"varint,11,opt,name=upgraded,proto3" json:"upgraded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchFrame) Reset() {
 	*x = WatchFrame{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[18]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1595,7 +1804,7 @@ func (x *WatchFrame) String() string {
 func (*WatchFrame) ProtoMessage() {}
 
 func (x *WatchFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[18]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1608,7 +1817,7 @@ func (x *WatchFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchFrame.ProtoReflect.Descriptor instead.
 func (*WatchFrame) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{18}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WatchFrame) GetVersion() uint32 {
@@ -1674,6 +1883,20 @@ func (x *WatchFrame) GetRecord() *Record {
 	return nil
 }
 
+func (x *WatchFrame) GetWrite() *Write {
+	if x != nil {
+		return x.Write
+	}
+	return nil
+}
+
+func (x *WatchFrame) GetUpgraded() bool {
+	if x != nil {
+		return x.Upgraded
+	}
+	return false
+}
+
 var File_meridian_ownership_v1_ownership_proto protoreflect.FileDescriptor
 
 const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
@@ -1715,7 +1938,15 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\x06Record\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data\"\x82\x03\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"`\n" +
+	"\x06Change\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\x12\x16\n" +
+	"\x06expect\x18\x04 \x01(\x04R\x06expect\"@\n" +
+	"\x05Write\x127\n" +
+	"\achanges\x18\x01 \x03(\v2\x1d.meridian.ownership.v1.ChangeR\achanges\"\t\n" +
+	"\aUpgrade\"\xf4\x03\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x124\n" +
 	"\x05claim\x18\x02 \x01(\v2\x1c.meridian.ownership.v1.ClaimH\x00R\x05claim\x12:\n" +
@@ -1723,7 +1954,9 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\breassign\x18\x04 \x01(\v2\x1f.meridian.ownership.v1.ReassignH\x00R\breassign\x124\n" +
 	"\x05spend\x18\x05 \x01(\v2\x1c.meridian.ownership.v1.SpendH\x00R\x05spend\x12=\n" +
 	"\bdescribe\x18\x06 \x01(\v2\x1f.meridian.ownership.v1.DescribeH\x00R\bdescribe\x121\n" +
-	"\x03put\x18\a \x01(\v2\x1d.meridian.ownership.v1.RecordH\x00R\x03putB\x04\n" +
+	"\x03put\x18\a \x01(\v2\x1d.meridian.ownership.v1.RecordH\x00R\x03put\x124\n" +
+	"\x05write\x18\b \x01(\v2\x1c.meridian.ownership.v1.WriteH\x00R\x05write\x12:\n" +
+	"\aupgrade\x18\t \x01(\v2\x1e.meridian.ownership.v1.UpgradeH\x00R\aupgradeB\x04\n" +
 	"\x02op\"\xbc\x01\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
@@ -1739,12 +1972,13 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\x05Spent\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12!\n" +
 	"\fexpires_unix\x18\x02 \x01(\x03R\vexpiresUnix\x12\x18\n" +
-	"\aspender\x18\x03 \x01(\tR\aspender\"~\n" +
+	"\aspender\x18\x03 \x01(\tR\aspender\"\x9a\x01\n" +
 	"\tRaftHello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x02 \x01(\tR\tclusterId\x128\n" +
-	"\asilence\x18\x03 \x01(\v2\x1e.meridian.ownership.v1.SilenceR\asilence\"<\n" +
+	"\asilence\x18\x03 \x01(\v2\x1e.meridian.ownership.v1.SilenceR\asilence\x12\x1a\n" +
+	"\bprotocol\x18\x04 \x01(\rR\bprotocol\"<\n" +
 	"\aSilence\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x1d\n" +
 	"\n" +
@@ -1752,7 +1986,7 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\x05Watch\x12\x1a\n" +
 	"\bsettings\x18\x01 \x01(\bR\bsettings\"#\n" +
 	"\x05Probe\x12\x1a\n" +
-	"\bstopping\x18\x01 \x01(\bR\bstopping\"\x94\x02\n" +
+	"\bstopping\x18\x01 \x01(\bR\bstopping\"\xb0\x02\n" +
 	"\aRequest\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1d\n" +
 	"\n" +
@@ -1760,7 +1994,8 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\acommand\x18\x03 \x01(\v2\x1e.meridian.ownership.v1.CommandH\x00R\acommand\x124\n" +
 	"\x05watch\x18\x04 \x01(\v2\x1c.meridian.ownership.v1.WatchH\x00R\x05watch\x124\n" +
 	"\x05probe\x18\x05 \x01(\v2\x1c.meridian.ownership.v1.ProbeH\x00R\x05probe\x12 \n" +
-	"\vtraceparent\x18\x06 \x01(\tR\vtraceparentB\x06\n" +
+	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\x12\x1a\n" +
+	"\bprotocol\x18\a \x01(\rR\bprotocolB\x06\n" +
 	"\x04body\"\xb2\x03\n" +
 	"\x05Group\x12\x1d\n" +
 	"\n" +
@@ -1789,7 +2024,7 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\bexisting\x18\x04 \x01(\bR\bexisting\x12\x14\n" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x122\n" +
 	"\x05group\x18\x06 \x01(\v2\x1c.meridian.ownership.v1.GroupR\x05group\x12!\n" +
-	"\fhanding_over\x18\a \x01(\bR\vhandingOver\"\xd6\x02\n" +
+	"\fhanding_over\x18\a \x01(\bR\vhandingOver\"\xa6\x03\n" +
 	"\n" +
 	"WatchFrame\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x129\n" +
@@ -1800,7 +2035,10 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\x03set\x18\x06 \x03(\v2\x1c.meridian.ownership.v1.EntryR\x03set\x12\x18\n" +
 	"\aremoved\x18\a \x03(\tR\aremoved\x122\n" +
 	"\x05group\x18\b \x01(\v2\x1c.meridian.ownership.v1.GroupR\x05group\x125\n" +
-	"\x06record\x18\t \x01(\v2\x1d.meridian.ownership.v1.RecordR\x06record*\xeb\x01\n" +
+	"\x06record\x18\t \x01(\v2\x1d.meridian.ownership.v1.RecordR\x06record\x122\n" +
+	"\x05write\x18\n" +
+	" \x01(\v2\x1c.meridian.ownership.v1.WriteR\x05write\x12\x1a\n" +
+	"\bupgraded\x18\v \x01(\bR\bupgraded*\xeb\x01\n" +
 	"\x04Code\x12\x14\n" +
 	"\x10CODE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aCODE_OK\x10\x01\x12\x13\n" +
@@ -1829,7 +2067,7 @@ func file_meridian_ownership_v1_ownership_proto_rawDescGZIP() []byte {
 }
 
 var file_meridian_ownership_v1_ownership_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_meridian_ownership_v1_ownership_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_meridian_ownership_v1_ownership_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_meridian_ownership_v1_ownership_proto_goTypes = []any{
 	(Code)(0),              // 0: meridian.ownership.v1.Code
 	(*Entry)(nil),          // 1: meridian.ownership.v1.Entry
@@ -1839,42 +2077,49 @@ var file_meridian_ownership_v1_ownership_proto_goTypes = []any{
 	(*Describe)(nil),       // 5: meridian.ownership.v1.Describe
 	(*Spend)(nil),          // 6: meridian.ownership.v1.Spend
 	(*Record)(nil),         // 7: meridian.ownership.v1.Record
-	(*Command)(nil),        // 8: meridian.ownership.v1.Command
-	(*SnapshotHeader)(nil), // 9: meridian.ownership.v1.SnapshotHeader
-	(*Settings)(nil),       // 10: meridian.ownership.v1.Settings
-	(*Spent)(nil),          // 11: meridian.ownership.v1.Spent
-	(*RaftHello)(nil),      // 12: meridian.ownership.v1.RaftHello
-	(*Silence)(nil),        // 13: meridian.ownership.v1.Silence
-	(*Watch)(nil),          // 14: meridian.ownership.v1.Watch
-	(*Probe)(nil),          // 15: meridian.ownership.v1.Probe
-	(*Request)(nil),        // 16: meridian.ownership.v1.Request
-	(*Group)(nil),          // 17: meridian.ownership.v1.Group
-	(*Response)(nil),       // 18: meridian.ownership.v1.Response
-	(*WatchFrame)(nil),     // 19: meridian.ownership.v1.WatchFrame
+	(*Change)(nil),         // 8: meridian.ownership.v1.Change
+	(*Write)(nil),          // 9: meridian.ownership.v1.Write
+	(*Upgrade)(nil),        // 10: meridian.ownership.v1.Upgrade
+	(*Command)(nil),        // 11: meridian.ownership.v1.Command
+	(*SnapshotHeader)(nil), // 12: meridian.ownership.v1.SnapshotHeader
+	(*Settings)(nil),       // 13: meridian.ownership.v1.Settings
+	(*Spent)(nil),          // 14: meridian.ownership.v1.Spent
+	(*RaftHello)(nil),      // 15: meridian.ownership.v1.RaftHello
+	(*Silence)(nil),        // 16: meridian.ownership.v1.Silence
+	(*Watch)(nil),          // 17: meridian.ownership.v1.Watch
+	(*Probe)(nil),          // 18: meridian.ownership.v1.Probe
+	(*Request)(nil),        // 19: meridian.ownership.v1.Request
+	(*Group)(nil),          // 20: meridian.ownership.v1.Group
+	(*Response)(nil),       // 21: meridian.ownership.v1.Response
+	(*WatchFrame)(nil),     // 22: meridian.ownership.v1.WatchFrame
 }
 var file_meridian_ownership_v1_ownership_proto_depIdxs = []int32{
-	2,  // 0: meridian.ownership.v1.Command.claim:type_name -> meridian.ownership.v1.Claim
-	3,  // 1: meridian.ownership.v1.Command.release:type_name -> meridian.ownership.v1.Release
-	4,  // 2: meridian.ownership.v1.Command.reassign:type_name -> meridian.ownership.v1.Reassign
-	6,  // 3: meridian.ownership.v1.Command.spend:type_name -> meridian.ownership.v1.Spend
-	5,  // 4: meridian.ownership.v1.Command.describe:type_name -> meridian.ownership.v1.Describe
-	7,  // 5: meridian.ownership.v1.Command.put:type_name -> meridian.ownership.v1.Record
-	13, // 6: meridian.ownership.v1.RaftHello.silence:type_name -> meridian.ownership.v1.Silence
-	8,  // 7: meridian.ownership.v1.Request.command:type_name -> meridian.ownership.v1.Command
-	14, // 8: meridian.ownership.v1.Request.watch:type_name -> meridian.ownership.v1.Watch
-	15, // 9: meridian.ownership.v1.Request.probe:type_name -> meridian.ownership.v1.Probe
-	0,  // 10: meridian.ownership.v1.Response.code:type_name -> meridian.ownership.v1.Code
-	1,  // 11: meridian.ownership.v1.Response.entry:type_name -> meridian.ownership.v1.Entry
-	17, // 12: meridian.ownership.v1.Response.group:type_name -> meridian.ownership.v1.Group
-	18, // 13: meridian.ownership.v1.WatchFrame.refusal:type_name -> meridian.ownership.v1.Response
-	1,  // 14: meridian.ownership.v1.WatchFrame.set:type_name -> meridian.ownership.v1.Entry
-	17, // 15: meridian.ownership.v1.WatchFrame.group:type_name -> meridian.ownership.v1.Group
-	7,  // 16: meridian.ownership.v1.WatchFrame.record:type_name -> meridian.ownership.v1.Record
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	8,  // 0: meridian.ownership.v1.Write.changes:type_name -> meridian.ownership.v1.Change
+	2,  // 1: meridian.ownership.v1.Command.claim:type_name -> meridian.ownership.v1.Claim
+	3,  // 2: meridian.ownership.v1.Command.release:type_name -> meridian.ownership.v1.Release
+	4,  // 3: meridian.ownership.v1.Command.reassign:type_name -> meridian.ownership.v1.Reassign
+	6,  // 4: meridian.ownership.v1.Command.spend:type_name -> meridian.ownership.v1.Spend
+	5,  // 5: meridian.ownership.v1.Command.describe:type_name -> meridian.ownership.v1.Describe
+	7,  // 6: meridian.ownership.v1.Command.put:type_name -> meridian.ownership.v1.Record
+	9,  // 7: meridian.ownership.v1.Command.write:type_name -> meridian.ownership.v1.Write
+	10, // 8: meridian.ownership.v1.Command.upgrade:type_name -> meridian.ownership.v1.Upgrade
+	16, // 9: meridian.ownership.v1.RaftHello.silence:type_name -> meridian.ownership.v1.Silence
+	11, // 10: meridian.ownership.v1.Request.command:type_name -> meridian.ownership.v1.Command
+	17, // 11: meridian.ownership.v1.Request.watch:type_name -> meridian.ownership.v1.Watch
+	18, // 12: meridian.ownership.v1.Request.probe:type_name -> meridian.ownership.v1.Probe
+	0,  // 13: meridian.ownership.v1.Response.code:type_name -> meridian.ownership.v1.Code
+	1,  // 14: meridian.ownership.v1.Response.entry:type_name -> meridian.ownership.v1.Entry
+	20, // 15: meridian.ownership.v1.Response.group:type_name -> meridian.ownership.v1.Group
+	21, // 16: meridian.ownership.v1.WatchFrame.refusal:type_name -> meridian.ownership.v1.Response
+	1,  // 17: meridian.ownership.v1.WatchFrame.set:type_name -> meridian.ownership.v1.Entry
+	20, // 18: meridian.ownership.v1.WatchFrame.group:type_name -> meridian.ownership.v1.Group
+	7,  // 19: meridian.ownership.v1.WatchFrame.record:type_name -> meridian.ownership.v1.Record
+	9,  // 20: meridian.ownership.v1.WatchFrame.write:type_name -> meridian.ownership.v1.Write
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_meridian_ownership_v1_ownership_proto_init() }
@@ -1882,15 +2127,17 @@ func file_meridian_ownership_v1_ownership_proto_init() {
 	if File_meridian_ownership_v1_ownership_proto != nil {
 		return
 	}
-	file_meridian_ownership_v1_ownership_proto_msgTypes[7].OneofWrappers = []any{
+	file_meridian_ownership_v1_ownership_proto_msgTypes[10].OneofWrappers = []any{
 		(*Command_Claim)(nil),
 		(*Command_Release)(nil),
 		(*Command_Reassign)(nil),
 		(*Command_Spend)(nil),
 		(*Command_Describe)(nil),
 		(*Command_Put)(nil),
+		(*Command_Write)(nil),
+		(*Command_Upgrade)(nil),
 	}
-	file_meridian_ownership_v1_ownership_proto_msgTypes[15].OneofWrappers = []any{
+	file_meridian_ownership_v1_ownership_proto_msgTypes[18].OneofWrappers = []any{
 		(*Request_Command)(nil),
 		(*Request_Watch)(nil),
 		(*Request_Probe)(nil),
@@ -1901,7 +2148,7 @@ func file_meridian_ownership_v1_ownership_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meridian_ownership_v1_ownership_proto_rawDesc), len(file_meridian_ownership_v1_ownership_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

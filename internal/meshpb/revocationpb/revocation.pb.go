@@ -27,9 +27,7 @@ const (
 type Question struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// New revocations. The receiver confirms that it has stored them.
-	Records []byte `protobuf:"bytes,1,opt,name=records,proto3" json:"records,omitempty"`
-	// If there are no records: digests of the sender's revocations, by the first byte of the key. The answers contain the groups that differ.
-	Digests       []uint64 `protobuf:"fixed64,2,rep,packed,name=digests,proto3" json:"digests,omitempty"`
+	Records       []byte `protobuf:"bytes,1,opt,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -67,13 +65,6 @@ func (*Question) Descriptor() ([]byte, []int) {
 func (x *Question) GetRecords() []byte {
 	if x != nil {
 		return x.Records
-	}
-	return nil
-}
-
-func (x *Question) GetDigests() []uint64 {
-	if x != nil {
-		return x.Digests
 	}
 	return nil
 }
@@ -135,10 +126,9 @@ var File_meridian_revocation_v1_revocation_proto protoreflect.FileDescriptor
 
 const file_meridian_revocation_v1_revocation_proto_rawDesc = "" +
 	"\n" +
-	"'meridian/revocation/v1/revocation.proto\x12\x16meridian.revocation.v1\">\n" +
+	"'meridian/revocation/v1/revocation.proto\x12\x16meridian.revocation.v1\"*\n" +
 	"\bQuestion\x12\x18\n" +
-	"\arecords\x18\x01 \x01(\fR\arecords\x12\x18\n" +
-	"\adigests\x18\x02 \x03(\x06R\adigests\"6\n" +
+	"\arecords\x18\x01 \x01(\fR\arecordsJ\x04\b\x02\x10\x03\"6\n" +
 	"\x06Answer\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\fR\arecords\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04moreB\xe6\x01\n" +

@@ -3,10 +3,12 @@ package bridge
 import (
 	"context"
 	"errors"
+	"maps"
 	"strings"
 	"sync"
 
 	"github.com/meridian-sfu/meridian/cluster/db"
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/cluster/raft"
 )
 
@@ -14,18 +16,18 @@ const databaseKeyPrefix = "calls/"
 
 // DatabaseRaft gives the database and its users their records in Raft.
 type DatabaseRaft struct {
-	group *raft.Ownership
+	group   *raft.Ownership
+	watcher *kv.Watcher
 
-	mu      sync.Mutex
-	view    *db.RaftView    // guarded by mu; nil before the first call
-	changed <-chan struct{} // guarded by mu; closed when view is outdated
+	mu   sync.Mutex
+	view *db.RaftView // guarded by mu; nil before the first call
 }
 
 var _ db.Raft = (*DatabaseRaft)(nil)
 
 // NewDatabaseRaft creates the bridge.
 func NewDatabaseRaft(group *raft.Ownership) *DatabaseRaft {
-	return &DatabaseRaft{group: group}
+	return &DatabaseRaft{group: group, watcher: group.Store().Watch(databaseKeyPrefix)}
 }
 
 // View implements db.Raft.
@@ -34,26 +36,30 @@ func (r *DatabaseRaft) View() *db.RaftView {
 	defer r.mu.Unlock()
 	caughtUp := r.group.CaughtUp() // It is read first, so that it never vouches for earlier records.
 	select {
-	case <-r.changed:
+	case <-r.watcher.Changed():
 	default:
 		if r.view != nil && r.view.CaughtUp == caughtUp {
 			return r.view
 		}
 	}
-	all, _, changed := r.group.Records()
-	r.view, r.changed = &db.RaftView{Records: map[string]db.RaftRecord{}, CaughtUp: caughtUp}, changed
-	for _, record := range all {
-		if key, ok := strings.CutPrefix(record.Key, databaseKeyPrefix); ok {
-			r.view.Records[key] = db.RaftRecord{Version: record.Version, Data: record.Data}
+	next := &db.RaftView{Records: map[string]db.RaftRecord{}, CaughtUp: caughtUp}
+	if r.view != nil {
+		maps.Copy(next.Records, r.view.Records)
+	}
+	for before, after := range r.watcher.Take() {
+		delete(next.Records, strings.TrimPrefix(before.Key, databaseKeyPrefix))
+		if key, ok := strings.CutPrefix(after.Key, databaseKeyPrefix); ok {
+			next.Records[key] = db.RaftRecord{Version: after.Version, Data: after.Data}
 		}
 	}
+	r.view = next
 	return r.view
 }
 
 // Put implements db.Raft.
 func (r *DatabaseRaft) Put(ctx context.Context, key string, record db.RaftRecord) (bool, error) {
-	err := r.group.Put(ctx, raft.Record{Key: databaseKeyPrefix + key, Version: record.Version, Data: record.Data})
-	if errors.Is(err, raft.ErrStaleVersion) {
+	err := r.group.Store().Put(ctx, kv.Record{Key: databaseKeyPrefix + key, Version: record.Version, Data: record.Data})
+	if errors.Is(err, kv.ErrStale) {
 		return false, nil
 	}
 	return err == nil, err

@@ -2,10 +2,7 @@ package bridge
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster/raft"
@@ -16,13 +13,14 @@ import (
 
 // Owners adapts Raft's table of owners to the interfaces of package directory.
 type Owners struct {
+	tombstones
 	table *raft.Ownership
 	self  mesh.NodeID
 }
 
 // NewOwners creates the bridge.
 func NewOwners(table *raft.Ownership, self mesh.NodeID) Owners {
-	return Owners{table: table, self: self}
+	return Owners{tombstones: tombstones{table.Store(), make(chan struct{}, 1)}, table: table, self: self}
 }
 
 var (
@@ -30,14 +28,6 @@ var (
 	_ directory.SettingsStore = Owners{}
 	_ directory.SpaceChecker  = Owners{}
 	_ directory.Arbiter       = Owners{}
-)
-
-// The tombstones of the latest deleted rooms, about 65,000, are in records of the table. A tombstone is a hash of the
-// room's ID, which also selects the record. A full record drops its oldest.
-const (
-	tombstoneRecords    = 128
-	tombstonesPerRecord = 512
-	tombstoneBytes      = 8
 )
 
 var errViewLags = errors.New("node: the ownership table of this node lacks the entry")
@@ -121,36 +111,3 @@ func (o Owners) Current(ctx context.Context, room mesh.RoomName) (directory.Owne
 
 // CaughtUp implements directory.Arbiter.
 func (o Owners) CaughtUp() bool { return o.table.CaughtUp() }
-
-// MarkDeleted implements directory.Arbiter.
-func (o Owners) MarkDeleted(ctx context.Context, id mesh.RoomID) error {
-	key, tombstone := tombstoneOf(id)
-	err := o.table.Update(ctx, key, func(data string) (string, error) {
-		if !strings.Contains(data, tombstone) {
-			data += tombstone
-		}
-		return data[max(len(data)-tombstonesPerRecord*tombstoneBytes, 0):], nil
-	})
-	if errors.Is(err, raft.ErrTableFull) { // Projects have taken all records, and rooms must still end.
-		return nil
-	}
-	return err
-}
-
-// Deleted implements directory.Arbiter.
-func (o Owners) Deleted(id mesh.RoomID) bool {
-	key, tombstone := tombstoneOf(id)
-	return strings.Contains(o.table.Record(key).Data, tombstone)
-}
-
-// Tombstones implements directory.Arbiter. Each version of a record adds one.
-func (o Owners) Tombstones(id mesh.RoomID) (added, dropped uint64) {
-	key, _ := tombstoneOf(id)
-	added = o.table.Record(key).Version
-	return added, added - min(added, tombstonesPerRecord)
-}
-
-func tombstoneOf(id mesh.RoomID) (key, tombstone string) {
-	sum := sha256.Sum256([]byte(id))
-	return "deleted/" + strconv.Itoa(int(sum[tombstoneBytes])%tombstoneRecords), string(sum[:tombstoneBytes])
-}

@@ -55,8 +55,6 @@ func (j *Journal) keep(project mesh.Project) time.Duration {
 }
 
 // expire deletes what is older than its project keeps, until ctx ends. What it cannot delete waits for the next hour.
-//
-// It includes deleted projects, because a write that had timed out may have arrived after their deletion.
 func (j *Journal) expire(ctx context.Context) {
 	for pause := firstExpiry; j.cfg.Keep > 0 && wait.For(ctx, pause); pause = expireInterval {
 		for _, p := range j.deps.Projects.Current().All() {

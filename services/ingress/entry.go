@@ -2,9 +2,6 @@ package ingress
 
 import (
 	"encoding/json"
-	"fmt"
-	"hash/crc32"
-	"slices"
 
 	"github.com/livekit/protocol/livekit"
 	"google.golang.org/protobuf/proto"
@@ -13,27 +10,14 @@ import (
 	"github.com/meridian-sfu/meridian/internal/seal"
 )
 
-// This file has the stored format. Raft never removes a record, so ingresses share a fixed number of them.
+// This file has the stored format.
 
 const (
-	format       = 1
-	shards       = 128
-	recordPrefix = "ingress/"
+	recordPrefix = "ingress/" // The ID follows.
 	sealPurpose  = "meridian ingresses 1"
-
-	maxShardBytes = 64 << 10 // of a record in Raft
-	// fullShardBytes is where a shard takes no new ingress. The rest is for updates.
-	fullShardBytes = 48 << 10
 )
 
-// shard is the data of a record, as JSON.
-type shard struct {
-	Format  int      `json:"format"`
-	Version uint64   `json:"version"`
-	Entries []*entry `json:"entries"`
-}
-
-// entry is a stored ingress. What a node needs to delete it is readable without the key. It is never changed.
+// entry is a stored ingress, as JSON. What a node needs to delete it is readable without the key. It is never changed.
 type entry struct {
 	ID      string       `json:"id"`
 	Project mesh.Project `json:"project,omitempty"`
@@ -46,51 +30,14 @@ type entry struct {
 	info *livekit.IngressInfo // nil if this node cannot decrypt it
 }
 
-func shardOf(id string) int { return int(crc32.ChecksumIEEE([]byte(id)) % shards) }
-
-func shardName(i int) string { return fmt.Sprintf("%03d", i) }
-
-// parseShard returns an error for data that is damaged or of a later release. Empty data is an empty shard.
-func parseShard(data string, keys keyring) (shard, error) {
-	sh := shard{Format: format}
-	if data != "" && (json.Unmarshal([]byte(data), &sh) != nil || sh.Format != format || slices.Contains(sh.Entries, nil)) {
-		return shard{}, errDamaged
+// parse returns an error for data that is damaged or of a later release.
+func (keys keyring) parse(data string) (*entry, error) {
+	e := new(entry)
+	if json.Unmarshal([]byte(data), e) != nil || e.ID == "" {
+		return nil, errDamaged
 	}
-	for _, e := range sh.Entries {
-		e.info = keys.open(e)
-	}
-	return sh, nil
-}
-
-// hasRoom reports whether a shard takes a new entry. Pulls that are over do not count.
-func (sh *shard) hasRoom(e *entry) bool {
-	used := e.size()
-	for _, other := range sh.Entries {
-		if other.Ended == 0 {
-			used += other.size()
-		}
-	}
-	return used <= fullShardBytes
-}
-
-// encode returns the data of a shard. While that is too long, it drops the pull that has been over the longest.
-func (sh *shard) encode() (string, error) {
-	for {
-		text, err := json.Marshal(sh)
-		if len(text) <= maxShardBytes {
-			return string(text), err
-		}
-		oldest := -1
-		for i, e := range sh.Entries {
-			if e.Ended != 0 && (oldest < 0 || e.Ended < sh.Entries[oldest].Ended) {
-				oldest = i
-			}
-		}
-		if oldest < 0 {
-			return "", errNoGrowth
-		}
-		sh.Entries = slices.Delete(sh.Entries, oldest, oldest+1)
-	}
+	e.info = keys.open(e)
+	return e, nil
 }
 
 func (e *entry) room() mesh.RoomName { return e.Project.Room(e.info.GetRoomName()) }
@@ -99,8 +46,16 @@ func (e *entry) isPull() bool { return e.info.GetInputType() == livekit.IngressI
 
 func (e *entry) enabled() bool { return e.info.Enabled == nil || e.info.GetEnabled() }
 
-// size returns about the bytes that the entry takes in its shard.
+// size returns about the bytes that the entry takes in the store.
 func (e *entry) size() int { return len(e.Sealed)*4/3 + len(e.Project) + 100 }
+
+// counted returns the bytes that count for a limit: none of a pull that is over. e may be nil.
+func (e *entry) counted() int {
+	if e == nil || e.Ended != 0 {
+		return 0
+	}
+	return e.size()
+}
 
 // boundTo returns the associated data, with which an ingress cannot pass for another one, or for one of another project.
 func (e *entry) boundTo() []byte { return []byte(string(e.Project) + "/" + e.ID) }
