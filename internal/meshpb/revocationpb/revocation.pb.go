@@ -27,7 +27,9 @@ const (
 type Question struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// New revocations. The receiver confirms that it has stored them.
-	Records       []byte `protobuf:"bytes,1,opt,name=records,proto3" json:"records,omitempty"`
+	Records []byte `protobuf:"bytes,1,opt,name=records,proto3" json:"records,omitempty"`
+	// Only release 0.4 sends and reads these digests of its revocations. Later ones answer with those that Raft may lack.
+	Digests       []uint64 `protobuf:"fixed64,2,rep,packed,name=digests,proto3" json:"digests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -65,6 +67,13 @@ func (*Question) Descriptor() ([]byte, []int) {
 func (x *Question) GetRecords() []byte {
 	if x != nil {
 		return x.Records
+	}
+	return nil
+}
+
+func (x *Question) GetDigests() []uint64 {
+	if x != nil {
+		return x.Digests
 	}
 	return nil
 }
@@ -126,9 +135,10 @@ var File_meridian_revocation_v1_revocation_proto protoreflect.FileDescriptor
 
 const file_meridian_revocation_v1_revocation_proto_rawDesc = "" +
 	"\n" +
-	"'meridian/revocation/v1/revocation.proto\x12\x16meridian.revocation.v1\"*\n" +
+	"'meridian/revocation/v1/revocation.proto\x12\x16meridian.revocation.v1\">\n" +
 	"\bQuestion\x12\x18\n" +
-	"\arecords\x18\x01 \x01(\fR\arecordsJ\x04\b\x02\x10\x03\"6\n" +
+	"\arecords\x18\x01 \x01(\fR\arecords\x12\x18\n" +
+	"\adigests\x18\x02 \x03(\x06R\adigests\"6\n" +
 	"\x06Answer\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\fR\arecords\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04moreB\xe6\x01\n" +
