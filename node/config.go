@@ -176,6 +176,8 @@ type MediaConfig struct {
 	IncludeLoopback bool
 	// Codecs are the MIME types of the codecs that clients may publish, such as video/VP8; audio/red allows redundant audio. Empty: all.
 	Codecs []string
+	// MaxClients replaces sfu.Config.MaxEndpoints unless it is 0. The configuration file has no key for it.
+	MaxClients int
 	// Recording configures how media is recorded.
 	Recording recording.Config
 }

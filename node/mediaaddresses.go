@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -23,7 +24,7 @@ func (c *Config) sfu() sfu.Config {
 	sc := sfu.DefaultConfig()
 	sc.UDPPort, sc.TCPPort = c.Media.UDPPort, c.Media.TCPPort
 	sc.Advertised, sc.Exclude, sc.IncludeLoopback = c.Media.Addresses, c.Media.Exclude, c.Media.IncludeLoopback
-	sc.Codecs = c.Media.Codecs
+	sc.Codecs, sc.MaxEndpoints = c.Media.Codecs, cmp.Or(c.Media.MaxClients, sc.MaxEndpoints)
 	if c.Media.TCPPort == 0 {
 		sc.TCPPort = -1 // 0 would select a random port, which firewalls block
 	}

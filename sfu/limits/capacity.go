@@ -6,14 +6,18 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// Full reports whether a node with so many participants should pass further ones on.
-func (c Config) Full(participants int) bool {
-	return c.Participants > 0 && participants >= c.Participants
+// Capacity is how many participants a node takes.
+type Capacity struct {
+	Full     int // from this number on, it passes clients on, and refuses new calls
+	Overfull int // from this number on, it refuses those of running calls too
 }
 
-// Overfull reports whether it must refuse even those of running calls, who may exceed its capacity by a quarter if no node has room.
-func (c Config) Overfull(participants int) bool {
-	return c.Participants > 0 && participants >= c.Participants+(c.Participants+3)/4
+// Capacity returns that of a node that can serve maxClients. Running calls may exceed Participants by a quarter.
+func (c Config) Capacity(maxClients int) Capacity {
+	if c.Participants == 0 || c.Participants >= maxClients {
+		return Capacity{Full: maxClients, Overfull: maxClients}
+	}
+	return Capacity{Full: c.Participants, Overfull: min(c.Participants+(c.Participants+3)/4, maxClients)}
 }
 
 // Spread chooses a node for a client that a full one passes on. ranked has the candidates, best first; draw is random from 0 to less than 1. Of

@@ -38,7 +38,7 @@ func (r *Room) forwardAs(ctx context.Context, id mesh.ParticipantID, req signal.
 		switch here = s != nil; {
 		case !here || s.shownIn[dest] != nil:
 		case !s.mayForwardTo(dest):
-			out = refusedTask("the participant is forwarded to too many rooms: their names may have 8 KiB together")
+			out = refusedTask(tooManyForwards)
 		default:
 			f.original, req.Identity, req.Permission, req.Claims = s, s.record.Identity, s.record.Permission, &token.Claims{Project: dest.Project(), Kind: s.record.Kind}
 		}
@@ -61,7 +61,11 @@ func (r *Room) forwardAs(ctx context.Context, id mesh.ParticipantID, req signal.
 	shown := false
 	r.call(func() { // in this goroutine, so that no change of the record is missed
 		s := f.original
-		if here = !s.ended; here && s.shownIn[dest] == nil {
+		switch here = !s.ended; {
+		case !here || s.shownIn[dest] != nil:
+		case !s.mayForwardTo(dest): // Other rooms were added while this one opened.
+			out = refusedTask(tooManyForwards)
+		default:
 			if s.shownIn == nil {
 				s.shownIn = map[mesh.RoomName]*forwarded{}
 			}
@@ -116,6 +120,8 @@ func (f *forwarded) Left(int32) {
 
 // maxForwardedBytes limits the names in a record's ForwardedTo.
 const maxForwardedBytes = 8 << 10
+
+const tooManyForwards = "the participant is forwarded to too many rooms: their names may have 8 KiB together"
 
 func (s *seat) mayForwardTo(dest mesh.RoomName) bool {
 	size := len(dest)

@@ -105,9 +105,10 @@ type Registry struct {
 
 	handingOver atomic.Int32 // participants; see HandingOver
 
-	mu    sync.Mutex
-	rooms map[mesh.RoomName]*Room // guarded by mu
-	wg    sync.WaitGroup          // the goroutines of all rooms
+	mu        sync.Mutex
+	rooms     map[mesh.RoomName]*Room // guarded by mu
+	occupancy occupancy               // guarded by mu
+	wg        sync.WaitGroup          // the goroutines of all rooms
 }
 
 // New returns a registry without rooms. Call Use before its other methods.
@@ -137,6 +138,7 @@ func (g *Registry) acquire(ctx context.Context, req *signal.JoinRequest) *Room {
 	r := g.rooms[name]
 	if r != nil {
 		r.users++
+		g.occupancy.enter(req.Reservation)
 		g.mu.Unlock()
 		return r
 	}
@@ -150,6 +152,7 @@ func (g *Registry) acquire(ctx context.Context, req *signal.JoinRequest) *Room {
 		g.wg.Go(r.run)
 	}
 	r.users++
+	g.occupancy.enter(req.Reservation)
 	g.mu.Unlock()
 	if r != opened {
 		opened.handle.Close() // another goroutine opened the room first
@@ -161,6 +164,7 @@ func (g *Registry) acquire(ctx context.Context, req *signal.JoinRequest) *Room {
 func (g *Registry) release(r *Room) {
 	g.mu.Lock()
 	r.users--
+	g.occupancy.inRooms--
 	last := r.users == 0
 	if last {
 		delete(g.rooms, r.name)
@@ -186,15 +190,4 @@ func (g *Registry) All() []*Room {
 	g.mu.Unlock()
 	slices.SortFunc(rooms, func(a, b *Room) int { return cmp.Compare(a.name, b.name) })
 	return rooms
-}
-
-// Attached returns the number of participants on this node, including joins in progress.
-func (g *Registry) Attached() int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	total := 0
-	for _, r := range g.rooms {
-		total += r.users
-	}
-	return total
 }

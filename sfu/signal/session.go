@@ -91,6 +91,8 @@ type JoinRequest struct {
 	RoomConfig mesh.Room       // settings for the room in case this join opens it; the node sets defaults for zero fields
 	// RoomMustExist is set by the node for a join that may not open its room.
 	RoomMustExist bool
+	// Reservation is set by the node for a join that it counts among its participants already; 0: none.
+	Reservation uint64
 
 	SinglePC bool // one peer connection for both directions; the client always sends the offer
 	Client   ClientInfo

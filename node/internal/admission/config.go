@@ -10,6 +10,7 @@ type Config struct {
 	Node         mesh.NodeID
 	Region       mesh.Region
 	Limits       limits.Config
+	MaxClients   int  // that the node's media can serve, whatever Limits say
 	NoAutoCreate bool // a join opens a room only with the grant roomCreate, or for a call
 	Emulated     bool // the node runs on an emulated host, whose work takes no time
 }

@@ -3,6 +3,7 @@ package admission
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 
@@ -95,6 +96,7 @@ type joinAttempt struct {
 // asks for.
 func (j *joinAttempt) enter(ctx context.Context, seat func(signal.JoinRequest) error) error {
 	a, req := j.admitter, &j.req
+	defer j.unreserve()
 	err := j.advance(ctx, lastStep)
 	if j.releaseQuota != nil {
 		defer j.releaseQuota() // By then the seat holds the places.
@@ -180,11 +182,8 @@ func (j *joinAttempt) checkDrain(ctx context.Context) error {
 // calls.
 func (j *joinAttempt) checkCapacity(ctx context.Context) error {
 	a := j.admitter
-	if a.cfg.Limits.Participants == 0 {
-		return nil
-	}
-	here := a.deps.Rooms.Attached()
-	if !a.cfg.Limits.Full(here) {
+	capacity := a.cfg.Limits.Capacity(a.cfg.MaxClients)
+	if j.reserve(capacity.Full) {
 		return nil
 	}
 	if j.kind != joinWHIP && !drain.Forwarded(ctx) { // The body of a WHIP request has been read by now.
@@ -198,13 +197,32 @@ func (j *joinAttempt) checkCapacity(ctx context.Context) error {
 			return &signal.HandoffError{Handler: a.deps.Handoff.ProxyTo(id)}
 		}
 	}
-	if !a.deps.Directory.Knows(j.req.Room) || a.cfg.Limits.Overfull(here) {
+	switch {
+	case a.deps.Directory.Knows(j.req.Room) && j.reserve(capacity.Overfull):
+		return nil
+	case capacity.Full == a.cfg.MaxClients:
 		return &signal.RefusedError{
-			Status: http.StatusServiceUnavailable, Text: "this node is full (limits.participants): try again later",
+			Status: http.StatusServiceUnavailable,
+			Text:   fmt.Sprintf("this node is full (%d clients): try again later", a.cfg.MaxClients),
 		}
 	}
-	return nil
+	return &signal.RefusedError{
+		Status: http.StatusServiceUnavailable, Text: "this node is full (limits.participants): try again later",
+	}
 }
+
+// reserve takes a place unless the node has limit participants. A validation only looks.
+func (j *joinAttempt) reserve(limit int) (ok bool) {
+	rooms := j.admitter.deps.Rooms
+	if j.kind == joinValidation {
+		return rooms.Attached() < limit
+	}
+	j.req.Reservation, ok = rooms.Reserve(limit)
+	return ok
+}
+
+// unreserve gives the place back unless a seat has it by now. Whoever runs stepCapacity defers it.
+func (j *joinAttempt) unreserve() { j.admitter.deps.Rooms.Unreserve(j.req.Reservation) }
 
 func (j *joinAttempt) takeQuota(ctx context.Context) error {
 	places := j.admitter.deps.Quotas.placesFor(&j.req)
