@@ -81,6 +81,7 @@ type command struct {
 	Keep    bool          `json:"keep,omitempty"`
 	Link    string        `json:"link,omitempty"` // its ID
 	Title   string        `json:"title,omitempty"`
+	Ended   []string      `json:"ended,omitempty"` // links that make room for Link
 
 	Request    call.RequestID `json:"request,omitempty"`
 	Metadata   string         `json:"metadata,omitempty"` // for a call that has none

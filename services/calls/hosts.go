@@ -134,7 +134,7 @@ func (c *command) applyToMeeting(to *call.Call, guests int, now time.Time) error
 	case Lower:
 		return to.Lower(c.User, c.Users, now)
 	case addLink:
-		return to.AddLink(c.User, c.Link, c.Title, now)
+		return to.AddLink(c.User, c.Link, c.Title, c.Ended, now)
 	case withdrawLink:
 		to.WithdrawLink(c.Link, now)
 		return nil

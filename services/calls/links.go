@@ -119,8 +119,9 @@ func (s *Service) CreateLink(ctx context.Context, who Who, t LinkTerms) (*store.
 	if err != nil {
 		return nil, err
 	}
+	var others []string
 	if l.Call != "" {
-		if err := s.mayAddLink(ctx, l); err != nil {
+		if others, err = s.mayAddLink(ctx, l); err != nil {
 			return nil, err
 		}
 	}
@@ -138,7 +139,10 @@ func (s *Service) CreateLink(ctx context.Context, who Who, t LinkTerms) (*store.
 	}
 	stored := &found.Links[n]
 	if stored.Call != "" {
-		_, err = s.decider.decide(ctx, command{Call: stored.Call, Verb: addLink, User: who.User, Link: stored.ID, Title: stored.Title})
+		_, err = s.decider.decide(ctx, command{
+			Call: stored.Call, Verb: addLink, User: who.User, Link: stored.ID, Title: stored.Title,
+			Ended: s.endedLinks(ctx, others, stored.ID),
+		})
 	}
 	if err != nil {
 		// Nobody has the code of a link that stays behind.
@@ -184,17 +188,35 @@ func isLinkID(id string) bool {
 	return len(id) == len(linkID("")) && strings.Trim(strings.TrimPrefix(id, "LK_"), "0123456789abcdef") == ""
 }
 
-// mayAddLink returns why the call of a new link would refuse it, so that nothing is stored then.
-func (s *Service) mayAddLink(ctx context.Context, l *store.Link) error {
+// mayAddLink returns why the call of a new link would refuse it, so that nothing is stored then. Otherwise it returns
+// the call's links. Their number is no reason yet: the request may be a repeated one, and some may have ended.
+func (s *Service) mayAddLink(ctx context.Context, l *store.Link) ([]string, error) {
 	c, _, err := s.Get(ctx, l.User, l.Call)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	trial := c.Clone()
-	if err := trial.AddLink(l.User, l.ID, l.Title, s.clock.Now()); err != nil && !errors.Is(err, call.ErrManyLinks) { // The request may be a repeated one.
-		return refusalOf(err)
+	err = trial.AddLink(l.User, l.ID, l.Title, nil, s.clock.Now())
+	if err != nil && !errors.Is(err, call.ErrManyLinks) {
+		return nil, refusalOf(err)
 	}
-	return nil
+	return c.Links, nil
+}
+
+// endedLinks returns those links of a full call that have expired, or were erased with their user. Only the database
+// knows that. An answer without the link that was just stored tells nothing: it is that of release 0.4.
+func (s *Service) endedLinks(ctx context.Context, ids []string, stored string) []string {
+	if len(ids) < call.MaxLinks {
+		return nil
+	}
+	found, err := s.db.do(ctx, &store.Request{Links: &store.LinkRequest{IDs: append(slices.Clip(ids), stored)}})
+	works := func(id string) bool {
+		return slices.ContainsFunc(found.Links, func(l store.Link) bool { return l.ID == id })
+	}
+	if err != nil || !works(stored) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(ids), works)
 }
 
 // Links returns the links of a user that still work, newest first.

@@ -61,6 +61,7 @@ func refusalOf(err error) *Refusal {
 		{call.ErrNotCaller, http.StatusForbidden, "not_caller", "decline or leave the call"},
 		{call.ErrTooLate, http.StatusConflict, "answered", "leave the call"},
 		{call.ErrStaleKey, http.StatusConflict, "stale_key", "read the call, and make a key for its present users if it still needs one"},
+		{call.ErrFarEpoch, http.StatusConflict, "stale_key", "read the call, and take the epoch after its key's"},
 		{call.ErrNotHost, http.StatusForbidden, "not_host", "ask a host of the call"},
 		{call.ErrProtected, http.StatusForbidden, "forbidden", "leave the call, or end it"},
 		{call.ErrGuestHost, http.StatusBadRequest, "invalid", "name users who are signed in"},

@@ -20,6 +20,9 @@ const (
 // ErrStaleKey refuses a key that was made for an earlier state of the call.
 var ErrStaleKey = errors.New("the call has a newer key, or other users or devices than the key was sealed for")
 
+// ErrFarEpoch refuses a key that skips too many epochs.
+var ErrFarEpoch = fmt.Errorf("the epoch is more than %d ahead of the call's", maxEpochStep)
+
 // Outsider is a kind of participant that has no invitation, and so gets no key.
 type Outsider string
 
@@ -100,7 +103,8 @@ func (c *Call) SetPublicKey(user, key string, now time.Time) {
 	}
 }
 
-// SetKey replaces the key of the call. It may be repeated. Errors: ErrNotInvited, ErrEnded, ErrNotIn, ErrStaleKey.
+// SetKey replaces the key of the call. It may be repeated. Errors: ErrNotInvited, ErrEnded, ErrNotIn,
+// ErrStaleKey, ErrFarEpoch.
 func (c *Call) SetKey(user string, k *NewKey, now time.Time) error {
 	switch i, err := c.live(user); {
 	case err != nil:
@@ -109,8 +113,10 @@ func (c *Call) SetKey(user string, k *NewKey, now time.Time) error {
 		return ErrNotIn
 	case c.Key == Key{Epoch: k.Epoch, By: user} && slices.Equal(c.SealedKeys, k.Sealed):
 		return nil
-	case k.Epoch <= c.Key.Epoch || k.Epoch-c.Key.Epoch > maxEpochStep || !c.isRoster(k.Sealed):
+	case k.Epoch <= c.Key.Epoch || !c.isRoster(k.Sealed):
 		return ErrStaleKey
+	case k.Epoch-c.Key.Epoch > maxEpochStep:
+		return ErrFarEpoch
 	}
 	c.Key, c.SealedKeys = Key{Epoch: k.Epoch, By: user}, k.Sealed
 	c.setEarlyKeys(k.Askers)

@@ -106,7 +106,7 @@ func TestEarlierTimeAddsUp(t *testing.T) {
 	require.NoError(t, c.Accept("alice", "phone", false, after(55)))
 	require.EqualValues(t, 27, c.Of("alice").EarlierS)
 
-	require.NoError(t, c.AddLink("alice", visitor("alice").Link, "", after(56)))
+	require.NoError(t, c.AddLink("alice", visitor("alice").Link, "", nil, after(56)))
 	require.NoError(t, c.Leave("alice", "", 0, after(58)))
 	require.NoError(t, c.Join(visitor("alice"), after(70)))
 	require.EqualValues(t, 30, c.Of("alice").EarlierS)

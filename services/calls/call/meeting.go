@@ -72,17 +72,19 @@ func StartMeeting(id, region, title string, first Visitor, now time.Time) Call {
 	return c
 }
 
-// AddLink lets people ask to come in by a further link. Errors: those of a host's action, ErrNotStarted, ErrManyLinks.
-func (c *Call) AddLink(by, link, title string, now time.Time) error {
+// AddLink lets people ask to come in by a further link, and forgets links that have ended. Whoever waits by one of
+// those goes on waiting. Errors: those of a host's action, ErrNotStarted, ErrManyLinks.
+func (c *Call) AddLink(by, link, title string, ended []string, now time.Time) error {
+	links := slices.DeleteFunc(slices.Clone(c.Links), func(id string) bool { return slices.Contains(ended, id) })
 	switch err := c.hostedBy(by); {
 	case err != nil || slices.Contains(c.Links, link):
 		return err
 	case c.State != Active:
 		return ErrNotStarted
-	case len(c.Links) >= MaxLinks:
+	case len(links) >= MaxLinks:
 		return ErrManyLinks
 	}
-	c.Links, c.Meeting, c.Direct = append(slices.Clip(c.Links), link), true, false // Nodes can enforce nothing on a direct path.
+	c.Links, c.Meeting, c.Direct = append(links, link), true, false // Nodes can enforce nothing on a direct path.
 	if c.Title == "" {
 		c.Title = title
 	}

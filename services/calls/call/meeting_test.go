@@ -165,7 +165,7 @@ func TestLinkDoesNotMakeARemovedHostAHostAgain(t *testing.T) {
 	c, now := fullMeeting(t), meetingStart.Add(time.Minute)
 	byOwnLink := Visitor{User: "bob", Device: "phone", Link: "B", Owner: true}
 	require.NoError(t, c.Promote("alice", []string{"bob"}, now))
-	require.NoError(t, c.AddLink("bob", "B", "", now))
+	require.NoError(t, c.AddLink("bob", "B", "", nil, now))
 	require.NoError(t, c.Leave("bob", "", 0, now))
 	require.NoError(t, c.Join(byOwnLink, now))
 	require.True(t, c.Of("bob").In(), "a host does not wait")

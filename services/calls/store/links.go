@@ -58,6 +58,8 @@ type Link struct {
 type LinkRequest struct {
 	ID   string `json:"id,omitempty"`   // selects this link
 	User string `json:"user,omitempty"` // without an ID, selects this user's
+	// IDs selects these links instead. A host of release 0.4 ignores it.
+	IDs []string `json:"ids,omitempty"`
 
 	// Add is stored unless its user has MaxLinks, or one whose request had the same key. The same Request must update that user, which locks the row.
 	Add *Link `json:"add,omitempty"`
@@ -95,9 +97,14 @@ func (s *session) links(r *LinkRequest, now time.Time, out *Response) error {
 	case r.Start != "":
 		s.Exec(`UPDATE links SET started = ? WHERE id = ? AND started = ?`, r.Start, s.Stored(r.ID), r.After)
 	}
-	if r.ID != "" {
+	switch {
+	case len(r.IDs) > 0:
+		for _, id := range r.IDs {
+			s.readLinks(`links.id`, id, now, &out.Links)
+		}
+	case r.ID != "":
 		s.readLinks(`links.id`, r.ID, now, &out.Links)
-	} else {
+	default:
 		s.readLinks(`links.user_id`, r.User, now, &out.Links)
 	}
 	return nil
