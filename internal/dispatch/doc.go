@@ -3,5 +3,6 @@
 //
 // # Units and limits
 //
-// A room has at most MaxDispatches, and its text at most MaxBytes. The text is JSON with a version: fields are added, never changed.
+// A room has at most MaxDispatches, of MaxBytes without their jobs. The text is JSON with a version: fields are added,
+// never changed.
 package dispatch

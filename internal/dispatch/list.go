@@ -13,8 +13,9 @@ import (
 // Limits of a room.
 const (
 	MaxDispatches = 64
-	MaxBytes      = 256 << 10
-	maxJobs       = 256 // whose fate is kept, per room
+	MaxBytes      = 256 << 10             // of the dispatches without their jobs
+	maxTextBytes  = mesh.MaxMetadataBytes // with them: what nodes accept of each other
+	maxJobs       = 256                   // whose fate is kept, per room
 )
 
 const version = 1
@@ -82,16 +83,19 @@ func (l List) Text() (string, error) {
 		return "", fmt.Errorf("%w: %d, at most %d are allowed", ErrTooMuch, len(l.Dispatches), MaxDispatches)
 	}
 	l.Version = version
-	l = l.trimmed(maxJobs)
-	b, err := json.Marshal(l)
+	bare := l.trimmed(0)
+	bare.Forgotten = false // so that only what was asked for counts
+	b, err := json.Marshal(bare)
 	if err == nil && len(b) > MaxBytes {
-		b, err = json.Marshal(l.trimmed(0))
+		return "", fmt.Errorf("%w: %d bytes, at most %d are allowed", ErrTooMuch, len(b), MaxBytes)
+	}
+	for jobs := maxJobs; err == nil; jobs /= 2 {
+		if b, err = json.Marshal(l.trimmed(jobs)); len(b) <= maxTextBytes {
+			break
+		}
 	}
 	if err != nil {
 		return "", fmt.Errorf("dispatch: %w", err)
-	}
-	if len(b) > MaxBytes {
-		return "", fmt.Errorf("%w: %d bytes, at most %d are allowed", ErrTooMuch, len(b), MaxBytes)
 	}
 	return string(b), nil
 }

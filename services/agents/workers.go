@@ -3,6 +3,7 @@ package agents
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"strings"
@@ -107,7 +108,9 @@ func (a *Agents) enter(w *worker) (ctx context.Context, leave func(), problem st
 		}
 	}
 	switch {
-	case len(a.workers) >= maxWorkers || ofProject >= maxPerProject:
+	case ofProject >= maxPerProject:
+		return nil, nil, fmt.Sprintf("this project has %d agent workers at this node: connect to another one", maxPerProject)
+	case len(a.workers) >= maxWorkers:
 		return nil, nil, "this node has too many agent workers: connect to another one"
 	case same >= maxPerAddress:
 		return nil, nil, "this address has too many agent workers at this node: connect to another one, or let each worker do more jobs"
