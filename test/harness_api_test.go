@@ -2,6 +2,8 @@ package test
 
 import (
 	"context"
+	"io"
+	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -20,4 +22,14 @@ func (n *testNode) ask(t *testing.T, jwt, method, path, body string) (status int
 	res, err := n.apiClient(jwt).Do(context.Background(), method, path, body) // cleanups run after the test's context has ended
 	require.NoError(t, err)
 	return res.Status, string(res.Body)
+}
+
+// page returns the status and the body of a node's answer to anybody.
+func (n *testNode) page(t *testing.T, path string) (int, string) {
+	res, err := http.Get(n.http() + path)
+	require.NoError(t, err)
+	defer func() { _ = res.Body.Close() }()
+	body, err := io.ReadAll(res.Body)
+	require.NoError(t, err)
+	return res.StatusCode, string(body)
 }

@@ -2,6 +2,12 @@ package test
 
 import (
 	"bytes"
+	"context"
+	"crypto/ecdh"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"image"
 	"image/jpeg"
@@ -100,6 +106,106 @@ func linkWith(field string, value func(m *limitMesh, n int) any, text string, ti
 			size:  func(n int) error { return m.call(m.here, alice, "POST /v1/links", object{field: value(m, n)}, nil) },
 			works: m.shows(alice, "GET /v1/links", nil, text, times),
 		}
+	}
+}
+
+// linksIntoACall has two hosts make links into their meeting, which has one already. The first of them expires.
+func linksIntoACall(m *limitMesh) limitTrial {
+	host, link, id := m.meeting("users")
+	bob := m.user("bob")
+	m.must(m.there, bob, "POST /v1/meeting/join", object{"link": link.Code, "device": "phone"})
+	m.must(m.here, host, "POST /v1/calls/"+id+"/promote", object{"users": []string{"bob"}})
+	m.enterCall(host, id)
+	m.enterCall(bob, id)
+	var latest meetingLink
+	return limitTrial{
+		add: func(i int) error {
+			terms := object{"call": id}
+			if i == 0 {
+				terms["expires_in_s"] = 60
+			}
+			return m.call(m.here, []string{host, bob}[i%2], "POST /v1/links", terms, &latest)
+		},
+		end: func(int) { time.Sleep(time.Minute) },
+		works: func() {
+			m.must(m.there, "", "POST /v1/meeting/join", object{"link": latest.Code, "name": "Gus", "device": "phone"})
+		},
+	}
+}
+
+// enterCall connects a user who has joined a call, who would otherwise drop out.
+func (m *limitMesh) enterCall(jwt, id string) {
+	var c callAnswer
+	require.NoError(m.t, m.call(m.here, jwt, "POST /v1/calls/"+id+"/accept", object{"device": "phone"}, &c))
+	require.NoError(m.t, m.here.connect(m.t, c.Token))
+}
+
+// listInSteps adds 100 users at a time to a list of alice's.
+func listInSteps(list string) func(*limitMesh) limitTrial {
+	return func(m *limitMesh) limitTrial {
+		alice := m.user("alice")
+		edit := func(verb string, i int) error {
+			ids := numbered(fmt.Sprint(filler(240), i, "-"), 100)
+			return m.call(m.here, alice, "PUT /v1/users/me", object{list: object{verb: ids}}, nil)
+		}
+		return limitTrial{
+			add:   func(i int) error { return edit("add", i) },
+			end:   func(i int) { require.NoError(m.t, edit("remove", i)) },
+			works: m.shows(alice, "GET /v1/users/me", nil, filler(240), 1000),
+		}
+	}
+}
+
+func inboxesOfAUser(m *limitMesh) limitTrial {
+	alice, bob := m.user("alice"), m.user("bob")
+	var inboxes []*websocket.Conn
+	return limitTrial{
+		add: func(i int) error {
+			ws, err := dialWithCause(m.t, fmt.Sprint(m.here.url, "/v1/inbox?access_token=", bob, "&device=d", i%20), nil)
+			if err == nil {
+				inboxes = append(inboxes, ws)
+			}
+			return err
+		},
+		end: func(i int) {
+			_ = inboxes[i].CloseNow()
+			time.Sleep(time.Second)
+		},
+		works: func() {
+			var c callAnswer
+			require.NoError(m.t, m.call(m.there, alice, "POST /v1/calls", object{"to": []string{"bob"}}, &c))
+			for _, ws := range inboxes[:32] {
+				for event := []byte(nil); !bytes.Contains(event, []byte(c.ID)); {
+					ctx, cancel := context.WithTimeout(m.t.Context(), 5*time.Second)
+					_, next, err := ws.Read(ctx)
+					cancel()
+					require.NoError(m.t, err, "the ring")
+					event = next
+				}
+			}
+			m.must(m.there, alice, "POST /v1/calls/"+c.ID+"/leave", nil)
+		},
+	}
+}
+
+// epochOfAKey sets the key of a meeting with only its host in it, some epochs ahead.
+func epochOfAKey(m *limitMesh) limitTrial {
+	private, err := ecdh.P256().GenerateKey(rand.Reader)
+	require.NoError(m.t, err)
+	host, public := m.user("host"), base64.RawURLEncoding.EncodeToString(private.PublicKey().Bytes())
+	var link meetingLink
+	var c callAnswer
+	require.NoError(m.t, m.call(m.here, host, "POST /v1/links", "", &link))
+	visit := object{"link": link.Code, "device": "phone", "public_key": public}
+	require.NoError(m.t, m.call(m.here, host, "POST /v1/meeting/join", visit, &c))
+	epoch := 0
+	return limitTrial{
+		size: func(n int) error {
+			epoch += n
+			key := object{"epoch": epoch, "sealed": []object{{"user": "host", "public_key": public, "sealed": "AAAA"}}}
+			return m.call(m.here, host, "PUT /v1/calls/"+c.ID+"/key", key, nil)
+		},
+		works: m.shows(host, "GET /v1/calls/"+c.ID, nil, `"epoch":1024`, 1),
 	}
 }
 
@@ -252,6 +358,61 @@ var _ = stateLimits(
 				add:   func(int) error { return m.call(m.here, alice, "POST /v1/links", object{"expires_in_s": 60}, nil) },
 				end:   func(int) { time.Sleep(61 * time.Second) },
 				works: m.shows(alice, "GET /v1/links", nil, `"code"`, 100),
+			}
+		},
+	},
+	statedLimit{page: "apps/meetings.md", says: "links into a call", max: 99, cause: "100", start: linksIntoACall},
+	statedLimit{page: "apps/calls.md", says: "Contacts of a user", max: 10, cause: "1000", start: listInSteps("contacts")},
+	statedLimit{page: "apps/calls.md", says: "blocked users", max: 10, cause: "1000", start: listInSteps("blocked")},
+	statedLimit{page: errorsPage, says: "has 32 inboxes open", max: 32, cause: "32 inboxes", start: inboxesOfAUser},
+	statedLimit{page: "apps/encryption.md", says: "more than 1024 ahead", max: 1024, cause: "1024", start: epochOfAKey},
+	statedLimit{
+		page: errorsPage, says: "The body has more than 512 KiB", max: 512 << 10, cause: "512 KiB|524288",
+		start: func(m *limitMesh) limitTrial {
+			alice := m.user("alice")
+			return limitTrial{
+				size:  func(n int) error { return m.call(m.here, alice, "POST /v1/links", spaced("{}", n), nil) },
+				works: m.shows(alice, "GET /v1/links", nil, `"code"`, 1),
+			}
+		},
+	},
+	statedLimit{
+		page: "apps/calls.md", says: "while three calls are ringing", max: 3, cause: `"busy"`,
+		start: func(m *limitMesh) limitTrial {
+			bob, calls := m.user("bob"), map[int]*callAnswer{}
+			caller := func(i int) string { return m.user(fmt.Sprint("caller", i)) }
+			return limitTrial{
+				add: func(i int) error {
+					answer := m.must(m.here, caller(i), "POST /v1/calls", object{"to": []string{"bob"}})
+					if strings.Contains(answer, `"busy"`) {
+						return errors.New(answer)
+					}
+					calls[i] = new(callAnswer)
+					return json.Unmarshal([]byte(answer), calls[i])
+				},
+				end: func(i int) {
+					m.must(m.there, caller(i), "POST /v1/calls/"+calls[i].ID+"/leave", nil)
+					time.Sleep(time.Second)
+				},
+				works: m.shows(bob, "GET /v1/calls?live=true", nil, `"from":"caller`, 3),
+			}
+		},
+	},
+	statedLimit{
+		page: "apps/meetings.md", says: "a name is truncated to 256 bytes", max: 128, cause: "name.*128",
+		start: func(m *limitMesh) limitTrial {
+			host, link, id := m.meeting("anybody")
+			return limitTrial{
+				size: func(n int) error {
+					var c callAnswer
+					visit := object{"link": link.Code, "name": strings.Repeat("語", n), "device": "phone"}
+					err := m.call(m.here, "", "POST /v1/meeting/join", visit, &c)
+					if err == nil {
+						m.there.signalAs(m.t, c.Token)
+					}
+					return err
+				},
+				works: m.shows(host, "GET /v1/calls/"+id, nil, "語", 256/len("語")),
 			}
 		},
 	},

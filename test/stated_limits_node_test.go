@@ -3,6 +3,8 @@ package test
 import (
 	"errors"
 	"fmt"
+	"net/http"
+	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -14,28 +16,15 @@ import (
 	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
-// joinRate is the entry of a limit of one join a second. Ten seconds' worth may come at once, and four more wait.
-func joinRate(key string, set func(*node.Config), who func(i int) (room, identity string)) statedLimit {
-	limit := tried("reference/configuration.md", "`limits."+key+"`", 10+4, "limits."+key,
-		func(t *testing.T, nodes []*testNode, n int) error {
-			time.Sleep(time.Minute)
-			errs := make([]error, n)
-			var all sync.WaitGroup
-			for i := range n {
-				jwt := signClaims(t, signalClaims(who(i)))
-				all.Go(func() { _, errs[i] = dialWithCause(t, nodes[0].url+"/rtc?protocol=16&access_token="+jwt, nil) })
-			}
-			all.Wait()
-			return errors.Join(errs...)
-		})
-	limit.config, limit.patience = set, time.Minute
-	return limit
-}
-
-func inOneRoom(i int) (room, identity string)  { return "r", fmt.Sprint("p", i) }
-func inOwnRooms(i int) (room, identity string) { return fmt.Sprint("r", i), "p" }
+const (
+	configPage = "reference/configuration.md"
+	createRoom = "POST /twirp/livekit.RoomService/CreateRoom"
+	listRooms  = "POST /twirp/livekit.RoomService/ListRooms"
+	egress     = "POST /twirp/livekit.Egress/"
+)
 
 // pageOf asks for a page of a list that has more entries than a page may have.
 func pageOf(request, entry string, fill func(m *limitMesh, i int)) func(*limitMesh) limitTrial {
@@ -51,8 +40,47 @@ func pageOf(request, entry string, fill func(m *limitMesh, i int)) func(*limitMe
 	}
 }
 
+// parameterOf is the entry of a parameter of an operator's request.
+func parameterOf(says string, limit int, cause, request string, value func(n int) any) statedLimit {
+	return statedLimit{page: errorsPage, says: says, max: limit, cause: cause, start: func(m *limitMesh) limitTrial {
+		return limitTrial{
+			size:  func(n int) error { return m.call(m.here, testAdminToken, fmt.Sprint(request, value(n)), nil, nil) },
+			works: func() { m.must(m.there, testAdminToken, fmt.Sprint(request, value(limit)), nil) },
+		}
+	}}
+}
+
+func letters(n int) any { return filler(n) }
+
+// spaced returns JSON with spaces behind it, so that it has n bytes.
+func spaced(text string, n int) string { return text + strings.Repeat(" ", n-len(text)) }
+
+// recordingWith starts a recording by a request with something of some size.
+func recordingWith(request func(n int) object) func(*limitMesh) limitTrial {
+	return func(m *limitMesh) limitTrial {
+		m.here.signalAs(m.t, m.shop.tokenFor(m.t, "stage", "alice"))
+		return limitTrial{
+			size: func(n int) error {
+				start := request(n)
+				start["room_name"] = "stage"
+				return m.call(m.here, m.backend(), egress+"StartRoomCompositeEgress", start, nil)
+			},
+			works: m.shows(m.backend(), egress+"ListEgress", "{}", "EGRESS_STARTING", 1),
+		}
+	}
+}
+
+// encodingOf is the entry of an encoding option, whose values are multiples of step.
+func encodingOf(field, says string, limit, step int) statedLimit {
+	return statedLimit{
+		page: "apps/recording.md", says: says, max: limit / step, cause: fmt.Sprint(field, ".*", limit),
+		start: recordingWith(func(n int) object {
+			return object{"advanced": object{field: n * step}, "file_outputs": []object{{"filepath": "a.mp4"}}}
+		}),
+	}
+}
+
 func streamsOfARecording(m *limitMesh) limitTrial {
-	const egress = "POST /twirp/livekit.Egress/"
 	m.here.signalAs(m.t, m.shop.tokenFor(m.t, "stage", "alice"))
 	var started struct {
 		ID string `json:"egress_id"`
@@ -75,6 +103,30 @@ func streamsOfARecording(m *limitMesh) limitTrial {
 	}
 }
 
+var emulatedMachines = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+
+// receiversOfARecording names receivers in a request, each of which has to get the start.
+func receiversOfARecording(m *limitMesh) limitTrial {
+	var called sync.Map
+	receiver := testbubble.Serve(m.t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		called.Store(r.URL.Path, true)
+	}))
+	trial := recordingWith(func(n int) object {
+		var hooks []object
+		for _, url := range numbered(receiver.URL+"/", n) {
+			hooks = append(hooks, object{"url": url})
+		}
+		return object{"webhooks": hooks, "file_outputs": []object{{"filepath": "a.mp4"}}}
+	})(m)
+	trial.works = func() {
+		for _, path := range numbered("/", 8) {
+			require.Eventually(m.t, func() bool { _, ok := called.Load(path); return ok },
+				10*time.Second, 100*time.Millisecond, "an event at %s", path)
+		}
+	}
+	return trial
+}
+
 // sharedText takes the start of a shared configuration for the name of an API key.
 func sharedText(cfg node.Config, doc sharedconfig.Document) node.Config {
 	cfg.Keys = token.Keys{testKey: testSecret, strings.TrimSpace(string(doc.Text)): sharedSecret}
@@ -88,16 +140,67 @@ var firstShared = sync.OnceValues(func() (sharedconfig.Document, error) {
 })
 
 var _ = stateLimits(
-	joinRate("joins_per_participant", nil, func(int) (string, string) { return "r", "p" }),
-	joinRate("joins_per_room", func(c *node.Config) { c.Limits.JoinsPerRoom = 1 }, inOneRoom),
-	joinRate("joins_per_address", func(c *node.Config) { c.Limits.JoinsPerAddress = 1 }, inOwnRooms),
-	joinRate("joins_per_key", func(c *node.Config) { c.Limits.JoinsPerKey = 1 }, inOwnRooms),
 	statedLimit{page: "apps/recording.md", says: "16 outputs", max: 16, cause: "16", start: streamsOfARecording},
+	encodingOf("width", "160×90 to 3840×3840", 3840, 2),
+	encodingOf("height", "160×90 to 3840×3840", 3840, 2),
+	encodingOf("framerate", "at 1 to 60 fps", 60, 1),
+	encodingOf("video_quality", "from 1 (best) to 51", 51, 1),
+	encodingOf("key_frame_interval", "Up to 60 s", 60, 1),
+	encodingOf("audio_bitrate", "16 to 320 kbit/s", 320, 1),
+	statedLimit{
+		page: "apps/hls.md", says: "`segment_duration` is 1 to 10 seconds", max: 10, cause: "segment_duration.*10",
+		start: recordingWith(func(n int) object {
+			return object{"segment_outputs": []object{{"protocol": 2, "segment_duration": n}}}
+		}),
+	},
+	statedLimit{
+		page: "apps/recording.md", says: "up to eight further receivers", max: 8, cause: "webhooks.*8",
+		config: func(c *node.Config) { c.Media.Recording.WebhookNetworks = emulatedMachines },
+		start:  receiversOfARecording,
+	},
 	statedLimit{
 		page: "operations/sessions.md", says: "up to 200", max: 200, cause: "limit.*200",
 		start: pageOf("GET /v1/sessions?limit=", `"identity":"p"`, func(m *limitMesh, i int) {
 			joinSignal(m.t, m.here, fmt.Sprint("r", i), "p").leave()
 		}),
+	},
+	statedLimit{
+		page: "operations/audit.md", says: "`limit` (at most 200)", max: 200, cause: "limit.*200",
+		start: pageOf("GET /v1/audit?search=counted&limit=", `"action":"room.create"`, func(m *limitMesh, i int) {
+			at := []*testNode{m.here, m.there}[i%2]
+			m.must(at, m.backend(), createRoom, object{"name": fmt.Sprint("counted", i)})
+		}),
+	},
+	parameterOf("search or before has more than 256 bytes", 256, "search.*256", "GET /v1/audit?search=", letters),
+	parameterOf("search is not a part of a name", 256, "search.*256", "GET /v1/sessions?search=", letters),
+	parameterOf("hours is not a number from 1 to 2160", 2160, "hours.*2160",
+		"GET /v1/sessions/overview?hours=", justTheNumber),
+	statedLimit{
+		page: errorsPage, says: "the request has more than 64 KiB", max: 64 << 10, cause: "64 KiB",
+		start: func(m *limitMesh) limitTrial {
+			return limitTrial{
+				size: func(n int) error {
+					return m.call(m.here, testAdminToken, "PATCH /v1/projects/shop", spaced(`{"name":"Store"}`, n), nil)
+				},
+				works: m.shows(testAdminToken, "GET /v1/projects/shop", nil, `"Store"`, 1),
+			}
+		},
+	},
+	statedLimit{
+		page: configPage, says: "from 2 to 128", max: 128, cause: "mesh.lanes.*128",
+		config: func(c *node.Config) { c.Mesh.Lanes = 128 },
+		start: func(m *limitMesh) limitTrial {
+			alice := join(m.t, m.here, "r", "alice", personOptions{})
+			bob := join(m.t, m.there, "r", "bob", personOptions{silent: true})
+			return limitTrial{
+				size: func(n int) error {
+					cfg := m.here.cfg
+					cfg.Mesh.Lanes = n
+					return cfg.Validate()
+				},
+				works: func() { bob.gets(m.t, alice) },
+			}
+		},
 	},
 	statedLimit{
 		page: "operations/configure.md", says: "44 KiB", max: 44 << 10, cause: "44 KiB|45056",

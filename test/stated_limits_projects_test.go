@@ -183,6 +183,19 @@ var _ = stateLimits(
 		}),
 	},
 	statedLimit{
+		page: "apps/ingress.md", says: "4096 pixels a side", max: 4096 / 2, cause: "4096", // Sides are even.
+		start: func(m *limitMesh) limitTrial {
+			return limitTrial{
+				size: func(n int) error {
+					ingress, layer := ingressOf(0), object{"quality": "HIGH", "width": 2 * n, "height": 2 * n}
+					ingress["video"] = object{"options": object{"layers": []object{layer}}}
+					return m.call(m.here, m.backend(), createIngress, ingress, nil)
+				},
+				works: m.shows(m.backend(), listIngress, "{}", `"width":4096`, 1),
+			}
+		},
+	},
+	statedLimit{
 		page: "apps/ingress.md", says: "with its metadata and URL | 10 KiB", max: 9, cause: "10 KiB|10240",
 		start: func(m *limitMesh) limitTrial {
 			return limitTrial{ // The rest of the ingress takes a part of the last KiB.

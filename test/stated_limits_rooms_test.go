@@ -77,7 +77,18 @@ var _ = stateLimits(
 	statedLimit{page: clientsPage, says: "falls 32 MiB behind", max: 32, cause: "data too slowly", start: fallBehind},
 	tried(errorsPage, "1009 | A message has more than 1 MiB", 1<<20, "MessageTooBig", tryWorkerMessage),
 	tried("apps/agents.md", "at most 2,000 workers", 2000, "node has too many agent workers", tryWorkers(400)),
-	tried("apps/agents.md", "at most 500 from one address", 500, "address has too many agent", tryWorkers(1000)),
+	tried("apps/agents.md", "500 from one address", 500, "address has too many agent", tryWorkers(1000)),
+	statedLimit{
+		page: "apps/agents.md", says: "1,000 of a project", max: 1000, cause: "project has 1000 agent workers",
+		start: workersOfAProject,
+	},
+	tried("apps/agents.md", "256 KiB together as JSON", 256<<10, "dispatches.*262144", tryDispatchedBytes),
+	tried(errorsPage, "it sends more than 100 messages a second", 2000, "100 messages a second", tryWorkerMessages),
+	tried(clientsPage, "has at most 1.25 MiB", 20, "record", tryWholeRecord),
+	tried("apps/server-api.md", "further rooms may have 8 KiB together", 32, "8 KiB together", tryForwards),
+	tried("apps/server-api.md", "up to a day ahead", 24*3600, "revoke_token_ts.*day", tryRevocationAhead),
+	tried("operations/residency.md", "has more than 16 regions", 16, "16 regions", tryPin),
+	tried("apps/bitrate.md", "to 1000000", 1_000_000, "max_kbit.*1000000", byBothWays(tryCeiling)),
 	tried("apps/agents.md", "at most 64 dispatches", 64, "64 dispatches", tryDispatches),
 	tried(errorsPage, "m-lines, and at most 64 are allowed", 64, "m-lines.*64", tryViewerLines),
 )
@@ -237,6 +248,37 @@ func tryAttributes(requests int) func(profileChanger, *signalClient, int) error 
 	}
 }
 
+func tryCeiling(change profileChanger, watcher *signalClient, n int) error {
+	err := change(&livekit.UpdateParticipantMetadata{Attributes: map[string]string{"meridian.max_kbit": fmt.Sprint(n)}})
+	if err == nil {
+		watcher.sees("alice", "the ceiling", func(p *livekit.ParticipantInfo) bool {
+			return p.Attributes["meridian.max_kbit"] == fmt.Sprint(n)
+		})
+	}
+	return err
+}
+
+// tryWholeRecord fills a record with metadata and subscription permissions, to a little less than n times 64 KiB.
+func tryWholeRecord(t *testing.T, nodes []*testNode, n int) error {
+	room := fmt.Sprint("room", n)
+	watcher, alice := joinSignal(t, nodes[1], room, "watcher"), joinSignal(t, nodes[0], room, "alice").appear()
+	require.NoError(t, alice.update(&livekit.UpdateParticipantMetadata{Metadata: filler(512 << 10)}))
+	list := new(livekit.SubscriptionPermission)
+	for _, identity := range numbered(filler(240), (n-8)*256) { // about 256 bytes each
+		list.TrackPermissions = append(list.TrackPermissions,
+			&livekit.TrackPermission{ParticipantIdentity: identity, AllTracks: true})
+	}
+	alice.send(&livekit.SignalRequest{
+		Message: &livekit.SignalRequest_SubscriptionPermission{SubscriptionPermission: list},
+	})
+	time.Sleep(time.Second)
+	if err := alice.update(&livekit.UpdateParticipantMetadata{Name: "Alice"}); err != nil {
+		return err
+	}
+	watcher.sees("alice", "a later change", func(p *livekit.ParticipantInfo) bool { return p.Name == "Alice" })
+	return nil
+}
+
 // fillRoom joins count participants with n bytes of metadata each. It returns a check that a client sees them all.
 func fillRoom(t *testing.T, at *testNode, room string, count, n int) (func(*signalClient) *signalClient, error) {
 	for i := range count {
@@ -301,6 +343,61 @@ func tryRoomMetadata(t *testing.T, nodes []*testNode, n int) error {
 		require.NoError(t, c.await("the room's metadata", func() bool { return len(c.room.Metadata) == n }))
 	}
 	return nil
+}
+
+// tryForwards forwards a participant to n rooms with the longest names at once, after one forward has ended.
+func tryForwards(t *testing.T, nodes []*testNode, n int) error {
+	room := fmt.Sprint("room", n)
+	joinSignal(t, nodes[0], room, "alice").appear()
+	further := func(i int) string { return fmt.Sprintf("%s-%0249d", room, i) }
+	forward := func(i int) error {
+		_, err := nodes[1].admin(t, room, further(i)).ForwardParticipant(t.Context(), &livekit.ForwardParticipantRequest{
+			Room: room, Identity: "alice", DestinationRoom: further(i),
+		})
+		return err
+	}
+	time.Sleep(time.Second)
+	require.NoError(t, forward(n))
+	_, err := nodes[0].admin(t, further(n), "").RemoveParticipant(t.Context(), &livekit.RoomParticipantIdentity{
+		Room: further(n), Identity: "alice", RevokeTokenTs: 1,
+	})
+	require.NoError(t, err)
+	time.Sleep(200 * time.Millisecond)
+	if err := atOnce(n, forward); err != nil {
+		return err
+	}
+	for _, i := range []int{0, n - 1} {
+		joinSignal(t, nodes[1], further(i), "watcher").sees("alice", "its track",
+			func(p *livekit.ParticipantInfo) bool { return len(p.Tracks) == 1 })
+	}
+	return nil
+}
+
+// tryRevocationAhead revokes the tokens of the next n seconds.
+func tryRevocationAhead(t *testing.T, nodes []*testNode, n int) error {
+	room := fmt.Sprint("room", n)
+	joinSignal(t, nodes[0], room, "alice")
+	_, err := nodes[0].admin(t, room, "").RemoveParticipant(t.Context(), &livekit.RoomParticipantIdentity{
+		Room: room, Identity: "alice", RevokeTokenTs: time.Now().Unix() + int64(n),
+	})
+	if err == nil {
+		time.Sleep(10 * time.Second)
+		require.Contains(t, nodes[1].mayJoin(t, signClaims(t, signalClaims(room, "alice"))), "revoked")
+	}
+	return err
+}
+
+// tryPin pins a room to n regions, of which only the first node's has a node.
+func tryPin(t *testing.T, nodes []*testNode, n int) error {
+	regions := strings.Fields(`us-east us-west us-central ca-east sa-east eu-central eu-north eu-south
+		uk-south me-central me-south af-south ap-south ap-southeast ap-northeast ap-east au-southeast`)
+	room := fmt.Sprint("room", n)
+	_, err := lksdk.NewRoomServiceClient(nodes[1].http(), testKey, testSecret).CreateRoom(t.Context(),
+		&livekit.CreateRoomRequest{Name: room, Tags: map[string]string{mesh.PinTag: strings.Join(regions[:n], ",")}})
+	if err == nil {
+		require.Equal(t, "us-east", joinSignal(t, nodes[1], room, "alice").own.Attributes["meridian.region"])
+	}
+	return err
 }
 
 // tryRequestBody sends JSON of n bytes to the server API.
@@ -619,7 +716,13 @@ type agentWorker struct {
 
 // dialWorker registers a worker from a machine, with a message of that size unless it is 0.
 func dialWorker(t *testing.T, n *testNode, from *http.Client, name string, size int) (agentWorker, error) {
-	jwt := signClaims(t, token.Claims{Grant: token.Grant{Agent: true}})
+	return defaultApplication.dialWorker(t, n, from, name, size)
+}
+
+func (a application) dialWorker(
+	t *testing.T, n *testNode, from *http.Client, name string, size int,
+) (agentWorker, error) {
+	jwt := a.sign(t, token.Claims{Grant: token.Grant{Agent: true}})
 	ws, err := dialWithCause(t, n.url+"/agent?access_token="+jwt, &websocket.DialOptions{HTTPClient: from})
 	if err != nil {
 		return agentWorker{}, err
@@ -707,6 +810,84 @@ func tryWorkers(perMachine int) limitTry {
 		workers[n-1].getsJob(nodes[1], fmt.Sprint("room", n), "last")
 		return nil
 	}
+}
+
+func workersOfAProject(m *limitMesh) limitTrial {
+	machines := []*http.Client{newMachine(m.t), newMachine(m.t), newMachine(m.t)}
+	var workers []agentWorker
+	return limitTrial{
+		add: func(i int) error {
+			w, err := m.shop.dialWorker(m.t, m.here, machines[i%3], "notes", 0)
+			workers = append(workers, w)
+			return err
+		},
+		end: func(i int) {
+			_ = workers[i].ws.CloseNow()
+			time.Sleep(time.Second)
+		},
+		works: func() { // for another project
+			name := fmt.Sprint("other", len(workers))
+			w, err := dialWorker(m.t, m.here, machines[0], name, 0)
+			require.NoError(m.t, err)
+			w.getsJob(m.there, name, name)
+		},
+	}
+}
+
+func (w agentWorker) send(m *livekit.WorkerMessage) {
+	b, err := proto.Marshal(m)
+	require.NoError(w.t, err)
+	_ = w.ws.Write(w.t.Context(), websocket.MessageBinary, b) // If that fails, read has the cause.
+}
+
+// tryWorkerMessages sends n messages at once. Twenty seconds' worth may.
+func tryWorkerMessages(t *testing.T, nodes []*testNode, n int) error {
+	name := fmt.Sprint("agent", n)
+	w, err := dialWorker(t, nodes[0], newMachine(t), name, 0)
+	require.NoError(t, err)
+	for range n - 1 {
+		w.send(&livekit.WorkerMessage{
+			Message: &livekit.WorkerMessage_UpdateWorker{UpdateWorker: &livekit.UpdateWorkerStatus{}},
+		})
+	}
+	w.send(&livekit.WorkerMessage{Message: &livekit.WorkerMessage_Ping{Ping: &livekit.WorkerPing{}}})
+	if _, err = w.read(); err == nil {
+		w.getsJob(nodes[1], name, name)
+	}
+	return err
+}
+
+// tryDispatchedBytes gives a room two dispatches that have almost n bytes, or more than n past the limit. The room
+// still has to keep the job of one.
+func tryDispatchedBytes(t *testing.T, nodes []*testNode, n int) error {
+	room, api := fmt.Sprint("room", n), dispatchClient(nodes[1])
+	joinSignal(t, nodes[0], room, "caller")
+	time.Sleep(time.Second)
+	size := n/2 - 120 + n%2*120 // The JSON of a dispatch has about 100 bytes more.
+	for _, name := range []string{"other", room} {
+		_, err := api.CreateDispatch(t.Context(), &livekit.CreateAgentDispatchRequest{
+			Room: room, AgentName: name, Metadata: filler(size),
+		})
+		if err != nil {
+			return err
+		}
+	}
+	w, err := dialWorker(t, nodes[1], newMachine(t), room, 0)
+	require.NoError(t, err)
+	m, err := w.read()
+	require.NoError(t, err)
+	job := m.GetAvailability().GetJob()
+	require.Len(t, job.GetMetadata(), size)
+	w.send(&livekit.WorkerMessage{Message: &livekit.WorkerMessage_Availability{
+		Availability: &livekit.AvailabilityResponse{JobId: job.Id, Available: true, ParticipantIdentity: "agent"},
+	}})
+	time.Sleep(3 * time.Second)
+	list, err := api.ListDispatch(t.Context(), &livekit.ListAgentDispatchRequest{Room: room})
+	require.NoError(t, err)
+	require.True(t, slices.ContainsFunc(list.AgentDispatches, func(d *livekit.AgentDispatch) bool {
+		return len(d.GetState().GetJobs()) == 1
+	}), "the job is listed")
+	return nil
 }
 
 // tryDispatches gives a room n dispatches through another node than its owner, after one was deleted.

@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 
@@ -74,7 +75,7 @@ func validateVideo(v *livekit.IngressVideoOptions) error {
 	for _, l := range byQuality(o.GetLayers()) {
 		switch {
 		case min(l.GetWidth(), l.GetHeight()) == 0 || max(l.GetWidth(), l.GetHeight()) > maxSide:
-			return bad("invalid output media dimensions")
+			return bad(fmt.Sprintf("invalid output media dimensions: a side has at most %d pixels, and not 0", maxSide))
 		case l.GetWidth()%2 == 1:
 			return invalid("invalid ingress: layer width must be even")
 		case l.GetHeight()%2 == 1:
