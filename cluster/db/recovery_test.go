@@ -76,6 +76,23 @@ func TestSurvivorGoesOnOnceTheOthersAreAccountedFor(t *testing.T) {
 	}
 }
 
+func TestEmptyAndLaggingVotersElectNobody(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := placedMesh(t, "a", "b", "c")
+		m.node("c").kill()
+		m.node("a").must(op{Put: "first", Value: "2"})
+		m.node("a").kill()
+		m.node("b").kill()
+		m.start("b", t.TempDir())
+		m.start("c", m.node("c").dir)
+		time.Sleep(time.Minute)
+		m.node("c").awaitRefusal("waits for a")
+		m.start("a", m.node("a").dir)
+		m.awaitCopies("a", "b", "c")
+		require.Equal(t, "2", m.node("c").must(op{Get: "first"}))
+	})
+}
+
 func TestSecondOfTwoNodesHasACopy(t *testing.T) {
 	for name, disk := range map[string]func(n *testNode, old string) string{
 		"empty": func(n *testNode, _ string) string { return n.mesh.t.TempDir() },
