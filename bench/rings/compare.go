@@ -3,6 +3,7 @@ package rings
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 )
@@ -19,6 +20,13 @@ func Compare(results []Result) string {
 		}
 		_, _ = fmt.Fprintf(table, "%s\t%d\t%s\t%s\n",
 			cmp.Or(r.Program, "this one"), r.Nodes, beside(r.CPUPerRingMs, first.CPUPerRingMs), beside(r.IdleCPUMs, first.IdleCPUMs))
+	}
+	for _, r := range results {
+		i := slices.IndexFunc(results, func(o Result) bool { return o.Nodes == r.Nodes && o.Program != "" })
+		if r.Program == "" && i >= 0 {
+			_, _ = fmt.Fprintf(table, "this one, by the baseline\t%d\t%s\t%s\n",
+				r.Nodes, beside(r.CPUPerRingMs, results[i].CPUPerRingMs), beside(r.IdleCPUMs, results[i].IdleCPUMs))
+		}
 	}
 	_ = table.Flush()
 	return text.String()

@@ -166,6 +166,10 @@ func Run(ctx context.Context, cfg Config, progress func(string)) (res Result, er
 
 // idle returns the milliseconds of processor time that a node takes in a second.
 func (r *run) idle(ctx context.Context) (float64, error) {
+	// The first user gives the mesh its database, whose replication is a part of the cost.
+	if err := r.do(ctx, &caller{token: r.backend}, http.MethodPut, "/v1/users/idle", "{}", nil); err != nil {
+		return 0, err
+	}
 	wait.For(ctx, settleTime)
 	began := time.Now()
 	before, err := r.usage(ctx)

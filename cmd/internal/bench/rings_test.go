@@ -28,9 +28,10 @@ func TestRingsComparesEachProgramWithItsFirstMesh(t *testing.T) {
 	table := rings.Compare([]rings.Result{
 		{Program: "old", Nodes: 3, CPUPerRingMs: 4},
 		{Program: "old", Nodes: 12, CPUPerRingMs: 10},
-		{Nodes: 3, IdleCPUMs: 20},
+		{Nodes: 3, CPUPerRingMs: 5, IdleCPUMs: 20},
 		{Nodes: 24, IdleCPUMs: 22},
 	})
 	require.Regexp(t, `old +12 +10.00 ms \(2.50×\) +-\n`, table)
 	require.Regexp(t, `this one +24 +- +22.00 ms \(1.10×\)\n`, table)
+	require.Regexp(t, `by the baseline +3 +5.00 ms \(1.25×\) +-\n$`, table)
 }
