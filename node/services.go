@@ -74,7 +74,7 @@ func newServiceLayer(p *process, m *meshLayer, media *mediaLayer, names *nameLay
 	}))
 	database := db.New(p.cfg.database(), db.Deps{
 		Cluster: m.cluster, Raft: bridge.NewDatabaseRaft(m.raft), Joined: readiness.JoinedMesh,
-		ClockBehind: m.members.clockBehind, Dismissed: m.members.revoked,
+		ClockBehind: m.members.clockBehind, Dismissed: m.members.revoked, Upgraded: m.raft.Store().Upgraded,
 		Absent: func(id mesh.NodeID) bool {
 			return slices.ContainsFunc(m.gossip.Absent(), func(p gossip.Peer) bool { return p.Node == id })
 		},

@@ -56,6 +56,9 @@ type Deps struct {
 	Joined      func() bool          // whether the node has been part of its mesh since it started
 	ClockBehind func() time.Duration // see cluster.Clock; may be nil
 
+	// Upgraded reports whether the mesh refuses release 0.4. Nil means that it does.
+	Upgraded func() bool
+
 	// Dismissed reports whether an operator has removed a node for good. Absent reports whether a node has been a
 	// member, and is not one now. Both may be nil.
 	Dismissed, Absent func(mesh.NodeID) bool

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -97,6 +98,8 @@ type testMesh struct {
 	records *records
 	configs []Config // of the databases
 
+	upgrading atomic.Bool // the mesh has a node of release 0.4
+
 	mu        sync.Mutex
 	nodes     map[mesh.NodeID]*testNode // the latest process of each
 	dismissed []mesh.NodeID
@@ -140,6 +143,7 @@ func (m *testMesh) start(id mesh.NodeID, dir string) *testNode {
 		cfg.Dir = filepath.Join(dir, cfg.Name)
 		d := New(cfg, Deps{
 			Cluster: n.process.Cluster, Raft: m.records, Joined: func() bool { return true },
+			Upgraded: func() bool { return !m.upgrading.Load() },
 			Dismissed: func(id mesh.NodeID) bool {
 				m.mu.Lock()
 				defer m.mu.Unlock()

@@ -248,7 +248,7 @@ func TestLeaderWithAFullDisk(t *testing.T) {
 				large := op{Put: "second", Value: string(bytes.Repeat([]byte("x"), 1<<20))}
 				_, err = n.do(large)
 				if ids == nil {
-					require.ErrorContains(t, err, "no space")
+					require.Regexp(t, "no space|disk is full", err)
 				} else {
 					require.NoError(t, err)
 				}

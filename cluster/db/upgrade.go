@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
@@ -18,9 +17,6 @@ import (
 // timelines in the file of an interim host, which then founds the database from that.
 
 const (
-	// replicatingProtocol is the first mesh.Protocol whose nodes can have a copy.
-	replicatingProtocol = 3
-
 	interimHostFile = "interim.json"
 	// awaitInterimFor lets the timelines outlast a restart of their machine.
 	awaitInterimFor = 10 * time.Minute
@@ -31,10 +27,8 @@ func (d *DB) interimFile() string { return filepath.Join(d.cfg.Dir, "interim.db"
 // singleHost returns the node that has the single file, or is to found the database.
 func (d *DB) singleHost(p Placement) mesh.NodeID { return cmp.Or(d.cfg.Node, p.Host.Node) }
 
-func isOlder(m mesh.NodeInfo) bool { return m.Protocol != 0 && m.Protocol < replicatingProtocol }
-
 // upgrading reports whether the mesh may still be rolled back to release 0.4.
-func (d *DB) upgrading() bool { return slices.ContainsFunc(d.cluster.Members(), isOlder) }
+func (d *DB) upgrading() bool { return d.deps.Upgraded != nil && !d.deps.Upgraded() }
 
 // laterCheckpoint compares checkpoints as serial numbers (RFC 1982). 0 is none.
 func laterCheckpoint(a, b int32) int32 {

@@ -40,8 +40,8 @@ func TestSingleFileIsReplicatedAfterTheLastUpgrade(t *testing.T) {
 		m, since := newMesh(t), time.Now().UTC()
 		before := Placement{Host: host{"b", since}, Checkpoint: 7, Had: true}
 		m.record(before)
+		m.upgrading.Store(true)
 		m.start("a", t.TempDir())
-		m.net.Describe("a", func(info *mesh.NodeInfo) { info.Protocol = mesh.MinProtocol })
 		m.start("b", earlierFile(t, databaseFile, since.Unix(), 7))
 		m.start("c", earlierFile(t, databaseFile, since.Unix(), 3)).await(op{Get: "first"}, "1")
 		time.Sleep(time.Minute)
@@ -54,7 +54,7 @@ func TestSingleFileIsReplicatedAfterTheLastUpgrade(t *testing.T) {
 		require.Equal(t, []any{before.Origin(), before.Host, ""}, []any{after.Origin(), after.Host, after.disowns(label)},
 			"release 0.4 would go on with the file")
 
-		m.net.Describe("a", func(info *mesh.NodeInfo) { info.Protocol = mesh.Protocol })
+		m.upgrading.Store(false)
 		m.awaitCopies("a", "b", "c")
 		m.node("b").kill()
 		require.Equal(t, "1", m.node("a").must(op{Get: "first"}))
