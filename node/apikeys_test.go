@@ -23,7 +23,8 @@ func newTestSigner(dir string) *webhookSigner {
 func TestAPIKeysReload(t *testing.T) {
 	const oldKey, secret = "old", "secret-secret-secret-secret-secret"
 	var kept strings.Builder
-	log, err := audit.New("a", &kept, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	log, err := audit.New(audit.Config{Node: "a", Outbox: t.TempDir(), Copy: &kept}, slog.New(slog.DiscardHandler),
+		prometheus.NewRegistry())
 	require.NoError(t, err)
 	signer := newTestSigner(t.TempDir())
 	r := &keyReloader{settings: signer.settings, log: signer.log, audit: log, keys: signer.keys, signer: signer}
