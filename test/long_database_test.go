@@ -26,7 +26,8 @@ import (
 	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
-// awaitDatabase waits until all nodes vote for the database and no loss of one would cost anything. It returns the leader.
+// awaitDatabase waits until all nodes vote for the database and no loss of one would cost anything.
+// It returns the leader.
 func (m *processes) awaitDatabase(t *testing.T) (leader *process) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {

@@ -72,7 +72,7 @@ func (d *DB) announce(c *localCopy, s raft.Standing) {
 }
 
 // defends reports whether a replica goes on although the placement names another database. A node that was cut off may
-// have founded that from a backup, and this group has what was acknowledged since. Its leader then takes the place back.
+// have founded that from a backup, and this group has what was acknowledged since. Its leader takes the place back.
 func (d *DB) defends(ctx context.Context, c *localCopy, s raft.Standing) bool {
 	p := d.Placement()
 	if p.Imposed || len(s.Voters) < 2 || p.Group != "" && p.Group < c.Group || time.Since(c.led) > defendFor {

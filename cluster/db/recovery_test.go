@@ -286,7 +286,8 @@ func TestMigrationReachesAVoterThatIsDown(t *testing.T) {
 func undoAdditions(t *testing.T, file *sql.DB) {
 	var tables string
 	require.NoError(t, file.QueryRow(`SELECT group_concat('DROP TABLE ' || name, ';') FROM sqlite_schema
-		WHERE type = 'table' AND name NOT IN ('replica', 'calls_format', 'calls_additions', 'sqlite_sequence')`).Scan(&tables))
+		WHERE type = 'table'
+		AND name NOT IN ('replica', 'calls_format', 'calls_additions', 'sqlite_sequence')`).Scan(&tables))
 	script := tables + `; DELETE FROM calls_additions WHERE version_id > 2;`
 	for _, name := range []string{"migrations/001_calls", "additions/001_alert_tokens", "additions/002_secrets"} {
 		text, err := os.ReadFile("sqldb/" + name + ".sql")

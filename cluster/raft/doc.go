@@ -49,9 +49,9 @@
 // # Further groups
 //
 // A [Replica] is a node's part in another group, with a state of its user's: the database is one. It shares the log
-// store, the autopilot and the recovery, and has no watchers. Its user decides who founds it (replica_store.go). Only its
-// leader reads, under a lease (replica_lead.go). Its state is its snapshot (replica_snapshots.go), and its log is
-// emptied every few seconds (replica_trim.go).
+// store, the autopilot and the recovery, and has no watchers. Its user decides who founds it (replica_store.go).
+// Only its leader reads, under a lease (replica_lead.go). Its state is its snapshot (replica_snapshots.go), and its log
+// is emptied every few seconds (replica_trim.go).
 //
 // # Entry points
 //

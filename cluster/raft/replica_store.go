@@ -75,7 +75,7 @@ func (p *Replica) openLog() (err error) {
 }
 
 // seize makes this node the only voter, by an entry after its last. So what its log has is committed too. A state that
-// is ahead of the log, as that of a new group, gets a snapshot in place of the entry, which every other node then needs.
+// is ahead of the log, as that of a new group, gets a snapshot in place of the entry, which all other nodes then need.
 func (p *Replica) seize() error {
 	self := raft.Server{ID: raft.ServerID(p.deps.Self), Address: raft.ServerAddress(p.deps.Self)}
 	alone := raft.Configuration{Servers: []raft.Server{self}}

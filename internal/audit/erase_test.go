@@ -20,7 +20,8 @@ func TestErase(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "audit.log")
 	to, err := Destination(name, nil)
 	require.NoError(t, err)
-	l, err := New(Config{Node: "a", Outbox: t.TempDir(), Copy: to}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	l, err := New(Config{Node: "a", Outbox: t.TempDir(), Copy: to}, slog.New(slog.DiscardHandler),
+		prometheus.NewRegistry())
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup

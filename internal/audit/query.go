@@ -28,7 +28,8 @@ func (l *Line) Position() string {
 	return l.Time + " " + short(string(l.Node)) + " " + short(l.Request)
 }
 
-// Matches reports whether a text is part of the actor, identity, address, action, object, outcome or request, in any case.
+// Matches reports whether a text is part of the actor, identity, address, action, object, outcome or request, in any
+// case.
 func (l *Line) Matches(search string) bool {
 	fields := []string{l.Actor, l.Identity, l.Address, l.Action, l.Object, l.Outcome, l.Request}
 	return strings.Contains(strings.ToLower(strings.Join(fields, "\n")), strings.ToLower(search))

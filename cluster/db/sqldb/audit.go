@@ -142,7 +142,8 @@ func (a AuditLog) eraseIn(ctx context.Context, rows []auditRow, id string) (chan
 	if len(updates) == 0 {
 		return 0, false, nil
 	}
-	update := `UPDATE audit_lines SET ` + strings.Join(auditKeyColumns, " = ?, ") + ` = ?, line = ? WHERE pos = ? AND line = ?`
+	update := `UPDATE audit_lines SET ` + strings.Join(auditKeyColumns, " = ?, ") +
+		` = ?, line = ? WHERE pos = ? AND line = ?`
 	var count int
 	if err := a.Engine.Do(ctx, KindWriteTimelines, "", func(s *Session) error {
 		count = 0

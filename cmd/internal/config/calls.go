@@ -9,7 +9,8 @@ import (
 )
 
 type callsSection struct {
-	// The URL of a PostgreSQL database: `postgres://user:password@host:5432/meridian`. Default: SQLite, replicated over three or five nodes.
+	// The URL of a PostgreSQL database: `postgres://user:password@host:5432/meridian`. Default: SQLite,
+	// replicated over three or five nodes.
 	Database string `yaml:"database"`
 	// The ID of a node in whose region all copies of the SQLite database stay. Default: any regions.
 	DatabaseNode string `yaml:"database_node"`

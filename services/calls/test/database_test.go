@@ -215,8 +215,12 @@ func TestOtherWaysToLoseTheDatabase(t *testing.T) {
 		before string
 		lose   func(*cluster)
 	}{
-		"the file is removed":        {"", func(m *cluster) { require.NoError(m.t, os.Remove(filepath.Join(m.a.dir, "calls.db"))) }},
-		"the file is emptied":        {"", func(m *cluster) { require.NoError(m.t, os.Truncate(filepath.Join(m.a.dir, "calls.db"), 0)) }},
+		"the file is removed": {"", func(m *cluster) {
+			require.NoError(m.t, os.Remove(filepath.Join(m.a.dir, "calls.db")))
+		}},
+		"the file is emptied": {"", func(m *cluster) {
+			require.NoError(m.t, os.Truncate(filepath.Join(m.a.dir, "calls.db"), 0))
+		}},
 		"PostgreSQL is empty":        {first, func(m *cluster) { m.cfg.Database = second }},
 		"calls.database is left out": {first, func(m *cluster) { m.cfg.Database = "" }},
 	} {

@@ -14,7 +14,9 @@
 // # Fault model
 //
 // Any number of nodes may crash, pause or be cut off at once. An episode loses at most one disk, and only in a mesh of three or more. A node
-// with a stale disk returns after the episode's other faults, because a quorum of stale and lagging voters cannot know what it lacks.
+// with a stale disk returns after the episode's other faults, because a quorum of stale and lagging voters cannot
+// know what it lacks.
+//
 // A founder that returns with an empty disk and reaches nobody is out of the workload until it meets the mesh.
 //
 // # Entry points
