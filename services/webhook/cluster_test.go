@@ -196,3 +196,19 @@ func TestCrossingCopiesLeaveOne(t *testing.T) {
 		require.Equal(t, 1, h.nodes["b"].Status()[0].Copies+h.nodes["c"].Status()[0].Copies)
 	})
 }
+
+// Other nodes learn of a change as soon as its event is added, and so none of them announces it again.
+func TestEventOutlivesANodeThatFailsRightAfterIt(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		h := newHooks(t)
+		h.app.down = true
+		h.net.Delay(10 * time.Millisecond)
+		h.startAll("abc")
+		h.nodes["a"].add("red", 1, 1)
+		time.Sleep(time.Second)
+		h.nodes["a"].add("red", 1, 2)
+		time.Sleep(11 * time.Millisecond)
+		h.nodes["a"].kill()
+		h.requireDelivered(2)
+	})
+}

@@ -35,7 +35,8 @@ type Config struct {
 	RetryMin, RetryMax time.Duration
 	// Parallel limits the simultaneous requests to one receiver, each for another room. Default 16.
 	Parallel int
-	// CopyAfter is the age at which an event is copied to a second node. Default 100ms.
+	// CopyAfter is the age at which an event is copied to a second node. Default 0: other nodes learn of a change at
+	// once and do not announce it again, so an event is lost if its node fails for good within this time.
 	CopyAfter time.Duration
 	// AdoptAfter is how long a node must be gone until another delivers its events. Default 15s, which leaves a new owner of the room time to take them.
 	AdoptAfter time.Duration
@@ -45,7 +46,7 @@ type Config struct {
 func DefaultConfig() Config {
 	return Config{
 		MaxEvents: 100_000, MaxBytes: 100 << 20, MaxAge: 72 * time.Hour, Timeout: 10 * time.Second,
-		RetryMin: 500 * time.Millisecond, RetryMax: 30 * time.Second, Parallel: 16, CopyAfter: 100 * time.Millisecond, AdoptAfter: 15 * time.Second,
+		RetryMin: 500 * time.Millisecond, RetryMax: 30 * time.Second, Parallel: 16, AdoptAfter: 15 * time.Second,
 	}
 }
 

@@ -68,7 +68,7 @@ func (w *Webhooks) keepCopying(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-w.copies.wake:
-			wait.For(ctx, w.cfg.CopyAfter) // Most events are delivered by then.
+			wait.For(ctx, w.cfg.CopyAfter)
 			w.distribute()
 		case now := <-adopting.C:
 			w.adoptFromFailed(now)

@@ -28,7 +28,7 @@ func TestEventsAreSavedAsSoonAsTheDiskWorksAgain(t *testing.T) {
 		a.add("red", 1, 1)
 		time.Sleep(11*time.Second + time.Millisecond) // between two attempts
 		use(writable)
-		time.Sleep(a.cfg.CopyAfter)
+		time.Sleep(2 * minWriteRetry)
 		h.start("a", a.kill())
 		h.requireDelivered(1)
 	})
