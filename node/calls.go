@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/internal/audit"
@@ -74,7 +75,12 @@ func (c callsParts) depsOf(id mesh.Project) calls.Deps {
 			return c.recordings.EraseIn(ctx, id, user)
 		},
 		EraseSessions: func(ctx context.Context, person string) error { return c.sessions.Erase(ctx, id, person) },
-		EraseWebhooks: func(ctx context.Context, user string) (int, error) { return c.webhooks.EraseIn(ctx, id, user) },
+		EraseWebhooks: func(ctx context.Context, user string) (int, error) {
+			redactWebhooks(c.webhooks, func(p mesh.Project, other string, _ time.Time) bool {
+				return p == id && other == user
+			})
+			return c.webhooks.EraseIn(ctx, id, user)
+		},
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
+	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/services/calls"
 	"github.com/meridian-sfu/meridian/services/recording"
 	"github.com/meridian-sfu/meridian/services/webhook"
@@ -65,6 +66,16 @@ func (e *eraser) run(ctx context.Context) error {
 }
 
 func (e *eraser) eraseFromFiles(ctx context.Context, tombstones calls.Tombstones) error {
+	redactWebhooks(e.webhooks, func(p mesh.Project, user string, happened time.Time) bool {
+		return happened.Before(tombstones.ErasedAt(p, user))
+	})
 	_, inWebhooks := e.webhooks.EraseIn(ctx, mesh.DefaultProject, "") // It drops the delivered events of all projects.
 	return errors.Join(e.audit.EraseEarlier(ctx, tombstones.ErasedAt), inWebhooks, e.calls.CompactPending(ctx))
+}
+
+// redactWebhooks takes users out of the events that wait. erased gets the time of the event.
+func redactWebhooks(queue *webhook.Webhooks, erased func(p mesh.Project, user string, happened time.Time) bool) {
+	queue.Redact(func(p mesh.Project, happened time.Time, body []byte) []byte {
+		return api.RedactWebhook(body, func(user string) bool { return erased(p, user, happened) })
+	})
 }

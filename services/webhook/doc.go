@@ -3,7 +3,7 @@
 //
 //	owner of the room ── Add ──▶ queue per receiver and room ── POST, signed ──▶ application
 //	                               │              │
-//	                               ▼              ▼ after Config.CopyAfter
+//	                               ▼              ▼ at once
 //	                            journal     copy at a home of the room
 //
 // A room's next event is sent after the receiver has taken the one before (2xx), or has rejected it: a rejected event is set aside,
@@ -15,7 +15,7 @@
 //	nobody owns the room        │ the node with the copies delivers them after Config.AdoptAfter
 //	the node stops              │ it first copies its events to nodes that do not drain (leave.go)
 //	the node restarts           │ it continues with its journal, except for events that another node has taken over
-//	node and copy are both lost │ their events are lost, and so are those of the last moment (Config.CopyAfter) of a node that never returns
+//	node and copy are both lost │ their events are lost, and so is one whose node fails for good before its copy has left
 //
 // An event that begins a room or a visit leaves a will: the event that ends it, in case no owner can announce that (wills.go).
 //
@@ -33,7 +33,8 @@
 //
 // [New], [Webhooks.Run], [Webhooks.Add], [Webhooks.Begin], [Webhooks.Safe], [Webhooks.Status], [Webhooks.Problems],
 // [Webhooks.Attempts]; [Webhooks.CheckRequestedBy] and [Webhooks.AddFor] for receivers that
-// requests name; [Webhooks.EraseIn]. [Deps] contains the functions of the node that the package uses.
+// requests name; [Webhooks.Redact] and [Webhooks.EraseIn].
+// [Deps] contains the functions of the node that the package uses.
 //
 // # Goroutines
 //

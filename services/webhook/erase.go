@@ -8,14 +8,40 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// EraseIn removes all events that wait no longer from this node's disk, and returns the number of a project's waiting events that name a user. These stay
-// until they are delivered, because their receivers rely on them. Copies of other nodes' events are counted there.
+// Redact replaces the body of each waiting event, copy and will with what redact returns, unless that is nil. The
+// events stay, because receivers rely on the end of what has begun. The former bodies are on disk until EraseIn.
+func (w *Webhooks) Redact(redact func(p mesh.Project, happened time.Time, body []byte) []byte) {
+	w.mu.Lock()
+	events := slices.Collect(maps.Values(w.events))
+	w.mu.Unlock()
+	for _, e := range events {
+		body, err := w.body(e)
+		if err != nil { // It was delivered meanwhile.
+			continue
+		}
+		if body = redact(e.room.name.Project(), e.created, body); body == nil {
+			continue
+		}
+		w.mu.Lock()
+		if !e.removed {
+			e.room.receiver.bytes += int64(len(body) - e.size)
+			e.body, e.size = body, len(body)
+			w.changes.events = append(w.changes.events, e)
+			wakeUp(w.changes.wake)
+		}
+		w.mu.Unlock()
+	}
+}
+
+// EraseIn removes all events that wait no longer from this node's disk, and returns the number of a project's waiting
+// events that still name a user. Copies of other nodes' events are counted there.
 func (w *Webhooks) EraseIn(ctx context.Context, p mesh.Project, user string) (waiting int, err error) {
 	w.mu.Lock()
 	events := slices.DeleteFunc(slices.Collect(maps.Values(w.events)), func(e *event) bool {

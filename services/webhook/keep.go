@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"maps"
@@ -183,7 +184,9 @@ func (w *Webhooks) write() bool {
 		if home := records[i].Event.Home; home != e.home {
 			w.changes.add(record{Home: &rehoming{e.home, []string{e.key}}})
 		}
-		e.body = nil
+		if bytes.Equal(e.body, records[i].Event.Body) { // otherwise it was redacted meanwhile, and is written again
+			e.body = nil
+		}
 	}
 	return true
 }

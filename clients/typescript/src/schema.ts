@@ -1457,7 +1457,7 @@ export interface components {
             audit_lines: number;
             /** @description These still have the user. */
             recordings: string[];
-            /** @description They name the user. They are delivered all the same. */
+            /** @description The application's own names or metadata in them still have the user's ID. */
             webhook_events_waiting: number;
             nodes: string[];
             /** @description Each finishes the erasure when it is back. */

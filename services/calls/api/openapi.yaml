@@ -1092,7 +1092,7 @@ components:
         erased: { type: object, description: Rows by their kind., additionalProperties: { type: integer } }
         audit_lines: { type: integer }
         recordings: { type: array, description: These still have the user., items: { type: string } }
-        webhook_events_waiting: { type: integer, description: They name the user. They are delivered all the same. }
+        webhook_events_waiting: { type: integer, description: The application's own names or metadata in them still have the user's ID. }
         nodes: { type: array, items: { type: string } }
         nodes_not_reached: { type: array, description: Each finishes the erasure when it is back., items: { type: string } }
     Statistics:
