@@ -29,7 +29,7 @@ mesh:                        # connections to other nodes: one UDP port, mutual 
   key: ""                    # created on the node, which never sends it; default: node.key in data_dir
   join_token_file: ""        # a file created by 'meridian ca token'; used while the node has no valid certificate
   issuer: ""                 # created by 'meridian ca issuer': this node then issues certificates to others, and to itself at its first start
-  create_ca: false           # true: the first node creates the CA and its issuer by itself, in mesh-ca under data_dir
+  create_ca: false           # true: a single node creates a CA for itself, until you set issuer
   shared_key_file: ""        # created by 'meridian init' or 'join': keys that this file does not have come from the mesh ('meridian config')
   linger: 3s                 # how long a flow from another node stays open without subscribers
   lanes: 2                   # initial number of media connections per link, 2 to 128

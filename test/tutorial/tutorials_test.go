@@ -62,8 +62,9 @@ func TestMoveOver(t *testing.T) {
 	r := open(t, "tutorials/move-over.md", everySection)
 	first := newMachine(t, n.Host("first", "eth0@lan 10.0.0.1/24"))
 	second := newMachine(t, n.Host("second", "eth0@lan 10.0.0.2/24"))
-	connect(t, first, second)
-	r.machines = map[string]*machine{"second": second}
+	laptop := newMachine(t, n.Host("laptop", "eth0@lan 10.0.0.9/24"))
+	connect(t, first, second, laptop)
+	r.machines = map[string]*machine{"second": second, "laptop": laptop}
 
 	r.follow(first, "Prerequisites", "1. Check the file", "2. Start the node", "3. Make a call")
 	r.interrupt("call", "first")

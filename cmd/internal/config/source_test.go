@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/cluster/pki"
+	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/tenant/token"
 )
 
@@ -105,14 +106,30 @@ func TestNodeCreatesItsCAOnce(t *testing.T) {
 	quiet := slog.New(slog.DiscardHandler)
 	var issuers [2][]byte
 	for i := range issuers {
-		require.NoError(t, f.CreateCA(quiet))
+		require.NoError(t, f.CreateCA(&cfg.Mesh, quiet))
 		require.NoError(t, pki.Obtain(t.Context(), cfg.PKI(), quiet))
 		issuers[i], err = os.ReadFile(cfg.Mesh.IssuerFile)
 		require.NoError(t, err)
 	}
 	require.Equal(t, issuers[0], issuers[1])
+	own := cfg.Mesh.IssuerFile
+	require.NoFileExists(t, filepath.Join(filepath.Dir(own), meshnet.CAKeyFile))
 
-	require.NoError(t, os.RemoveAll(filepath.Dir(cfg.Mesh.IssuerFile)))
-	f.Mesh.Seeds = []string{"10.0.0.2:7946"}
-	require.ErrorContains(t, f.CreateCA(quiet), "restore the folder", "a node of a mesh that has lost its disk")
+	ca, issuer, err := NewCA()
+	require.NoError(t, err)
+	_, foreign, err := NewCA()
+	require.NoError(t, err)
+	for _, text := range [][]byte{issuer, foreign} { // Only the node's own CA gives way.
+		f.Mesh.Issuer = saved(t, "issuer.pem", string(text))
+		cfg.Mesh.IssuerFile = f.Mesh.Issuer
+		require.NoError(t, f.CreateCA(&cfg.Mesh, quiet))
+		require.NoError(t, pki.Obtain(t.Context(), cfg.PKI(), quiet))
+		trusted, err := os.ReadFile(cfg.Mesh.CAFile)
+		require.NoError(t, err)
+		require.Equal(t, string(ca.CertPEM()), string(trusted))
+	}
+	require.NoFileExists(t, own)
+
+	f.Mesh.Issuer, f.Mesh.Seeds = "", []string{"10.0.0.2:7946"}
+	require.ErrorContains(t, f.CreateCA(&cfg.Mesh, quiet), "restore the folder", "a node of a mesh that has lost its disk")
 }

@@ -57,7 +57,7 @@ LIVEKIT_ variables, and says at its start what became of each setting. With thos
 			if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
 				return fmt.Errorf("data_dir: cannot create %s: %w\na node stores some data: name a folder that this user can write in MERIDIAN_DATA_DIR", cfg.DataDir, err)
 			}
-			if err := file.CreateCA(log); err != nil {
+			if err := file.CreateCA(&cfg.Mesh, log); err != nil {
 				return config.Locate(err)
 			}
 			ctx, cancel := context.WithCancel(cmd.Context())

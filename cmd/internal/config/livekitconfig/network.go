@@ -28,7 +28,7 @@ func (t *translator) network(port int, dev, public bool) {
 	meshPort := slices.DeleteFunc([]int{port, 7946, 7947, 7948}, func(p int) bool { return p == mediaPort || p == relayPort })[0]
 	t.out.set("mesh.listen", netip.AddrPortFrom(loopback, uint16(meshPort)).String(), "before you add a node: an address that it reaches, such as 10.0.0.1:7946")
 	t.out.set("mesh.bootstrap", true, "")
-	t.out.set("mesh.create_ca", true, "in mesh-ca under data_dir")
+	t.out.set("mesh.create_ca", true, "before you add a node: set issuer instead, from 'meridian ca issuer'")
 
 	offer := t.mediaOffer(bind, public)
 	host := bind
