@@ -94,9 +94,9 @@ func consoleProvider(cfg auth.OIDCConfig) *api.Provider {
 		return id.User, id.Issued, convert(err)
 	}}
 	if cfg.ClientSecret != "" {
-		p.Exchange = func(ctx context.Context, form url.Values) (string, error) {
+		p.Exchange = func(ctx context.Context, form url.Values) (string, string, error) {
 			tokens, err := verifier.Exchange(ctx, form)
-			return tokens.ID, convert(err)
+			return tokens.ID, tokens.Refresh, convert(err)
 		}
 	}
 	return p

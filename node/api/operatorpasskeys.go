@@ -83,11 +83,14 @@ func (a *API) signInByPasskey(c *consoleRequest) (any, error) {
 
 func (a *API) refresh(c *consoleRequest) (any, error) {
 	var body struct {
-		Token string `json:"refresh_token"`
+		Token   string `json:"refresh_token"`
+		IDToken string `json:"id_token"`
 	}
 	realm, err := a.beginSignIn(c, &body)
 	if err != nil {
 		return nil, err
+	} else if body.IDToken != "" {
+		return a.refreshByProvider(c.Context(), realm, body.Token, body.IDToken)
 	}
 	var user string
 	realm.Prepare = func(_ context.Context, change *account.Change) error {

@@ -22,8 +22,11 @@ import (
 // This file signs operators in with OpenID Connect. The provider says who somebody is; the role is that of an account which an administrator has made.
 
 const (
-	// providerTTL is how long such a sign-in lasts. It is not renewed, so that whom the provider has locked out loses the console too.
+	// providerTTL is how long such a sign-in lasts at most.
 	providerTTL = 8 * time.Hour
+	// vouchedFor is how long one of its tokens lasts. The next needs a new ID token, so that whom the provider has
+	// locked out loses the console too.
+	vouchedFor = 5 * time.Minute
 	// maxIDTokenAge keeps a device that was signed out from coming back with the same ID token for long.
 	maxIDTokenAge      = 5 * time.Minute
 	maxProviderSignIns = 20
@@ -34,8 +37,8 @@ type Provider struct {
 	Issuer, ClientID string
 	// Identify verifies an ID token.
 	Identify func(ctx context.Context, idToken string) (user string, issued time.Time, _ error)
-	// Exchange gets an ID token for an authorization code. Nil: the provider wants no secret, and the page asks it.
-	Exchange func(ctx context.Context, form url.Values) (idToken string, _ error)
+	// Exchange redeems a code or a refresh token. Nil: the provider wants no secret, and the page asks it.
+	Exchange func(ctx context.Context, form url.Values) (idToken, refreshToken string, _ error)
 }
 
 type oidcClient struct {
@@ -76,14 +79,28 @@ func (a *API) exchangeCode(c *consoleRequest) (any, error) {
 	}
 	body, err := io.ReadAll(io.LimitReader(c.Body, maxProjectBody))
 	form, notForm := url.ParseQuery(string(body))
-	if err != nil || notForm != nil || form.Get("grant_type") != "authorization_code" {
-		return nil, invalidRequest("the body is not a form with the grant_type authorization_code", "correct the request")
+	if err != nil || notForm != nil || !form.Has("grant_type") {
+		return nil, invalidRequest("the body is not a form with a grant_type", "correct the request")
 	}
-	idToken, err := p.Exchange(c.Context(), form)
+	idToken, refreshToken, err := p.Exchange(c.Context(), form)
 	if err != nil {
 		return nil, providerError(err)
 	}
-	return map[string]string{"id_token": idToken}, nil
+	return map[string]string{"id_token": idToken, "refresh_token": refreshToken}, nil
+}
+
+// vouches returns whom an ID token names, if the provider has just issued it. p may be nil.
+func (p *Provider) vouches(ctx context.Context, idToken string) (user string, _ error) {
+	if p == nil {
+		return "", errNoProvider
+	}
+	user, issued, err := p.Identify(ctx, idToken)
+	if err != nil {
+		return "", providerError(err)
+	} else if time.Since(issued) > maxIDTokenAge {
+		return "", invalidRequest("the ID token is older than five minutes", "sign in again")
+	}
+	return user, nil
 }
 
 func (a *API) signInByProvider(c *consoleRequest) (any, error) {
@@ -95,18 +112,13 @@ func (a *API) signInByProvider(c *consoleRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := a.deps.Operators.Provider
-	if p == nil {
-		return nil, errNoProvider
-	}
 	if body.DeviceName != "" && (len(body.DeviceName) > 128 || !isName(body.DeviceName)) {
 		return nil, invalidRequest("device_name is not a text of at most 128 bytes", "correct the request")
 	}
-	user, issued, err := p.Identify(c.Context(), body.IDToken)
+	p := a.deps.Operators.Provider
+	user, err := p.vouches(c.Context(), body.IDToken)
 	if err != nil {
-		return nil, providerError(err)
-	} else if time.Since(issued) > maxIDTokenAge {
-		return nil, invalidRequest("the ID token is older than five minutes", "sign in again")
+		return nil, err
 	}
 	c.entry.Object, c.entry.Change = audit.Operator(user), "oidc"
 	now := time.Now().UTC()
@@ -125,6 +137,44 @@ func (a *API) signInByProvider(c *consoleRequest) (any, error) {
 		return nil, err
 	}
 	claims := token.Claims{Identity: mesh.Identity(user), Name: has.Name, SignIn: s.ID, Device: s.Device, Attributes: has.Attributes}
-	signed, err := token.Mint(consoleKeyID, realm.Keys[consoleKeyID], claims, providerTTL, now)
-	return c.signedIn(&account.Tokens{Token: signed, ExpiresIn: int(providerTTL / time.Second), User: user, Device: s.Device}, err)
+	refresh, err := token.Mint(consoleKeyID, refreshKeys(realm)[consoleKeyID], claims, providerTTL, now)
+	if err != nil {
+		return nil, err
+	}
+	return c.signedIn(vouchedTokens(realm, &claims, refresh))
+}
+
+// refreshKeys sign the refresh tokens of such sign-ins. These have the operator's claims, so that a renewal needs no
+// database, and open nothing without an ID token.
+func refreshKeys(realm *account.Realm) token.Keys {
+	return token.Keys{consoleKeyID: realm.Keys[consoleKeyID] + " refresh"}
+}
+
+func vouchedTokens(realm *account.Realm, c *token.Claims, refresh string) (*account.Tokens, error) {
+	signed, err := token.Mint(consoleKeyID, realm.Keys[consoleKeyID], *c, vouchedFor, time.Now())
+	return &account.Tokens{
+		Token: signed, ExpiresIn: int(vouchedFor / time.Second), Refresh: refresh,
+		User: string(c.Identity), Device: c.Device,
+	}, err
+}
+
+// refreshByProvider continues a sign-in.
+func (a *API) refreshByProvider(ctx context.Context, realm *account.Realm, refresh, idToken string) (any, error) {
+	claims, err := token.Verify(refreshKeys(realm), refresh, time.Now())
+	if err != nil {
+		return nil, errConsoleToken
+	}
+	p := a.deps.Operators.Provider
+	user, err := p.vouches(ctx, idToken)
+	if err != nil {
+		return nil, err
+	} else if user != string(claims.Identity) || claims.Attributes[issuerAttribute] != p.Issuer {
+		return nil, invalidRequest("the ID token is somebody else's", "sign in again")
+	}
+	if err := realm.Revocations.Check(ctx, realm.Project, claims.SignIn); errors.Is(err, account.ErrSignedOut) {
+		return nil, errSignedOut
+	} else if err != nil {
+		return nil, err
+	}
+	return vouchedTokens(realm, claims, refresh)
 }

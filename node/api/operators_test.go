@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -267,6 +268,33 @@ func TestTheProviderGivesNoRole(t *testing.T) {
 	c.want(http.StatusOK, unquoted(c.want(http.StatusCreated, "", signIn, "fresh:dora")["token"]), "GET /v1/operators")
 	c.deps.Operators.Provider.Issuer = "https://other.example.org"
 	c.want(http.StatusForbidden, "", signIn, "fresh:dora")
+}
+
+func TestSignInEndsWhenTheProviderStopsVouching(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newConsoleAPI(t)
+		const renew, me = `POST /v1/console/sign-in/refresh {"id_token":%q,"refresh_token":%s}`, "GET /v1/console/me"
+		signIn := func(user string) map[string]json.RawMessage {
+			c.want(http.StatusCreated, c.admin, `POST /v1/operators {"name":%q,"user":%[1]q,"oidc":true,"role":"support"}`, user)
+			return c.want(http.StatusCreated, "", `POST /v1/console/sign-in/oidc {"id_token":"fresh:%s"}`, user)
+		}
+		dora, eve := signIn("dora"), signIn("eve")
+		time.Sleep(7 * time.Minute)
+		c.want(http.StatusUnauthorized, unquoted(dora["token"]), me)
+		c.want(http.StatusUnauthorized, unquoted(dora["refresh_token"]), me)
+		for _, idToken := range []string{"old:dora", "fresh:eve", "dora", ""} {
+			w := request(c.API, "POST", signInRoute+"/refresh",
+				fmt.Sprintf(`{"id_token":%q,"refresh_token":%s}`, idToken, dora["refresh_token"]), "")
+			require.Equal(t, 4, w.Code/100, idToken)
+		}
+
+		c.want(http.StatusNoContent, c.admin, "DELETE /v1/operators/eve")
+		c.deps.Operators.Store = nil // A renewal needs no database.
+		c.want(http.StatusOK, unquoted(c.want(http.StatusOK, "", renew, "fresh:dora", dora["refresh_token"])["token"]), me)
+		c.want(http.StatusUnauthorized, "", renew, "fresh:eve", eve["refresh_token"])
+		time.Sleep(8 * time.Hour)
+		c.want(http.StatusUnauthorized, "", renew, "fresh:dora", dora["refresh_token"])
+	})
 }
 
 func TestEveryChangeOfOperatorsIsAudited(t *testing.T) {

@@ -153,6 +153,17 @@ it('the identity provider signs in only whom an administrator has named', async 
   await dora.press('Sign in at 127.0.0.1')
   await dora.row('Your devices', /This device/).waitFor()
   await dora.hasTabs('Sessions', 'Dora')
+
+  await dora.page.waitForTimeout(1000) // so that the next token has another date
+  const sent = dora.page.waitForRequest(/v1\/console\/me/)
+  await dora.page.clock.setFixedTime(Date.now() + 270_000)
+  await dora.page.reload()
+  await dora.row('Your devices', /This device/).waitFor()
+  assert.equal(provider.grants.at(-1), 'refresh_token')
+  const { first, tokens } = await dora.page.evaluate(() => JSON.parse(sessionStorage.getItem('console.renewal')))
+  assert.notEqual(tokens.token, first)
+  assert.equal((await sent).headers().authorization, `Bearer ${tokens.token}`)
+
   await operators(node, devSecret, 'remove', 'dora')
   await dora.page.reload()
   await dora.page.getByText('You are not signed in.').waitFor()

@@ -3,6 +3,7 @@ import { useEffect, useState } from 'react'
 import type { components } from '@meridian/client/schema'
 import { clock } from '../phone/describe'
 import { asText, count, ms, percent } from './format'
+import { latestToken } from './renewal'
 import { Table } from './tables'
 
 type Statistics = components['schemas']['Statistics']
@@ -17,7 +18,9 @@ export function CallStatistics({ token, project }: { token: string; project?: st
     const unmounted = new AbortController()
     const update = () => {
       if (document.hidden) return
-      fetch(`v1/statistics${project ? `?${new URLSearchParams({ project })}` : ''}`, { headers: token ? { Authorization: `Bearer ${token}` } : {}, signal: unmounted.signal })
+      const path = `v1/statistics${project ? `?${new URLSearchParams({ project })}` : ''}`
+      latestToken(token)
+        .then((t) => fetch(path, { headers: t ? { Authorization: `Bearer ${t}` } : {}, signal: unmounted.signal }))
         .then(async (res) => setAnswer((await res.json()) as Statistics))
         .catch(() => undefined) // the console says that the node does not answer
     }

@@ -1,4 +1,5 @@
 // GET /v1/mesh: the state of every node, reported by the node itself. The types have those fields of node/api/mesh.go that the console uses.
+import { latestToken } from './renewal'
 
 export interface NodeStatus {
   id: string
@@ -166,6 +167,7 @@ export interface FileAnswer {
 /** Asks the node that served the page. The token is in a header, never in the URL. Throws FetchError, or signal's reason. */
 export async function fetchJSON<T>(path: string, token: string, signal: AbortSignal | undefined, fetcher: typeof fetch, patienceMs = timeoutMs, { method, body, asFile }: Sending = {}): Promise<T> {
   if (/[^\x21-\x7e]/.test(token)) throw new FetchError('token', 'An admin token has only ASCII characters, and no spaces.')
+  token = await latestToken(token)
   let res: Response
   try {
     res = await fetcher(path, {

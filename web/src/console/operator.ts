@@ -1,7 +1,9 @@
 // How a named operator signs in: with a passkey, which the client library keeps renewed, or at the identity provider.
 import { PasskeySignIn } from '@meridian/client/passkeys'
 import { deviceName } from '../devicename'
+import { withRefreshToken } from '../oidc'
 import { fetchJSON } from './answer'
+import { keepRenewed, type Tokens } from './renewal'
 
 export type RoleName = 'administrator' | 'project-administrator' | 'support'
 
@@ -65,7 +67,7 @@ async function provider() {
   const [{ url, oidc }, library] = await Promise.all([fetchWays(), import('oidc-client-ts')])
   if (!url || !oidc) throw new Error('The console has no identity provider.')
   return new library.UserManager({
-    authority: oidc.issuer, client_id: oidc.client_id, redirect_uri: url, automaticSilentRenew: false, scope: 'openid profile email',
+    authority: oidc.issuer, client_id: oidc.client_id, redirect_uri: url, automaticSilentRenew: false,
     metadataSeed: oidc.token_path ? { token_endpoint: new URL(`.${oidc.token_path}`, home()).href } : undefined, // The node adds the client's secret.
     stateStore: new library.WebStorageStateStore({ prefix: 'console.oidc.', store: sessionStorage }),
     userStore: new library.WebStorageStateStore({ store: new library.InMemoryWebStorage() }),
@@ -74,7 +76,8 @@ async function provider() {
 
 /** Leaves the page. The provider returns to it with a code. */
 export async function leaveForProvider(): Promise<void> {
-  await (await provider()).signinRedirect({ state: location.hash })
+  const p = await provider()
+  await p.signinRedirect({ ...(await withRefreshToken(p)), state: location.hash })
 }
 
 export const isBackFromProvider = () => new URLSearchParams(location.search).has('state')
@@ -83,10 +86,15 @@ export const isBackFromProvider = () => new URLSearchParams(location.search).has
 export async function finishAtProvider(): Promise<string> {
   const url = location.href
   history.replaceState(null, '', location.pathname)
-  const { id_token, state } = await (await provider()).signinRedirectCallback(url)
+  const p = await provider()
+  const { id_token, refresh_token, state } = await p.signinRedirectCallback(url)
   if (typeof state === 'string') history.replaceState(null, '', location.pathname + state)
   const body = { id_token, device_name: deviceName(navigator) }
-  return (await fetchJSON<{ token: string }>('v1/console/sign-in/oidc', '', undefined, fetch, undefined, { method: 'POST', body })).token
+  const sending = { method: 'POST', body } as const
+  const tokens = await fetchJSON<Tokens>('v1/console/sign-in/oidc', '', undefined, fetch, undefined, sending)
+  const endpoint = await p.metadataService.getTokenEndpoint(false)
+  if (refresh_token) keepRenewed(tokens, { url: endpoint, client_id: p.settings.client_id, refresh_token })
+  return tokens.token
 }
 
 /** Says why a step of signing in has failed. */

@@ -2,6 +2,7 @@
 import { useCallback, useEffect, useMemo, useRef, useState } from 'react'
 import type { Access } from './gate'
 import { finishAtProvider, isBackFromProvider, isNamed, passkeys, reasonOf, signOut } from './operator'
+import { stopRenewing } from './renewal'
 
 const tokenKey = 'meridian.console'
 /** A renewed token that is refused within this time is not renewed again. */
@@ -64,6 +65,7 @@ export function useLogin() {
     }
     const leave = async () => {
       const told = await signOut(token)
+      stopRenewing()
       if (renews) await passkeys().forget()
       const refusal = told ? '' : 'This browser is signed out, but the mesh could not be told: remove this device from another one'
       setLogin({ token: storedToken(''), attempt: attempt + 1, refusal })

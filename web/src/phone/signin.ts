@@ -2,6 +2,7 @@
 import { Api, type AppInfo, ProviderTokens, type TokenSource } from '@meridian/client'
 import type { UserManager } from 'oidc-client-ts'
 import { t } from '../i18n'
+import { withRefreshToken } from '../oidc'
 import { libraryStorage, project, projectOfToken, scoped, withProject } from '../project'
 import { type Account, saveAccount } from './accounts'
 import { home } from './line'
@@ -48,10 +49,7 @@ const providerTokens = () => (tokens ??= new ProviderTokens(home(), libraryStora
 /** Leaves the page. The provider returns to it with a code, for finishSignIn. */
 export async function signInAtProvider(): Promise<void> {
   const p = await provider()
-  const offline = (await p.metadataService.getMetadata()).scopes_supported?.includes('offline_access')
-  // Google has no such scope. It gives a refresh token for these parameters, without which the user would be signed out after an hour.
-  const extraQueryParams = p.settings.authority === 'https://accounts.google.com' ? { access_type: 'offline', prompt: 'consent' } : undefined
-  await p.signinRedirect({ scope: `openid profile email${offline ? ' offline_access' : ''}`, extraQueryParams })
+  await p.signinRedirect(await withRefreshToken(p))
 }
 
 export async function finishSignIn(url: string): Promise<Account> {
