@@ -172,6 +172,9 @@ func newSessions(
 		Database: database.Timelines, Projects: p.projects, Pin: pins.Of, Inside: storage.Inside,
 		Expires: storage.Expires, ClockBehind: m.members.clockBehind,
 	}
+	if database.IsPostgres() {
+		deps.Quorum, deps.Sync = m.cluster.Quorum, m.raft.Sync
+	}
 	if to := p.cfg.Sessions.URL; to != "" {
 		logs, err := trace.NewLogs(to, p.cfg.collectorClient(), p.cfg.ID, p.cfg.Region, p.cfg.Version)
 		if err != nil {

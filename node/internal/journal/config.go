@@ -48,6 +48,9 @@ type Deps struct {
 	Projects *project.Table
 	// Database executes a request. It has a timeout of its own.
 	Database func(context.Context, *session.Request) (*session.Response, error)
+	// Quorum and Sync are those of Raft. They are set for a database that a partitioned node can still write to.
+	Quorum func() bool
+	Sync   func(context.Context) error
 	// Collector is trace.Logs.Send. Nil: there is none.
 	Collector func(context.Context, []trace.Record) error
 	// Pin returns the pin of a room, which is empty if the room is not open.

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -16,12 +17,26 @@ const (
 	expirePause    = 100 * time.Millisecond // leaves the database to other writers between two requests
 )
 
-// database is the destination that stores blocks.
+var errCutOff = errors.New("this node has no quorum, and so cannot tell who was erased")
+
+// database is the destination that stores blocks. They wait while this node may lack erasures, by which Deps.Database
+// filters them.
 func database(deps Deps) destination {
+	cutOff := false // owned by the queue's goroutine
 	return destination{
 		name: toDatabase, inside: deps.Inside, batchWeight: 1 << 20,
 		weight: func(it *item) int { return len(it.block.Data) },
 		write: func(ctx context.Context, items []item) error {
+			if deps.Quorum != nil && !deps.Quorum() {
+				cutOff = true
+				return errCutOff
+			}
+			if cutOff {
+				if err := deps.Sync(ctx); err != nil {
+					return err
+				}
+				cutOff = false
+			}
 			r := &session.Request{Write: partsOf(items)}
 			for _, it := range items {
 				if it.pin != "" && !slices.Contains(r.Pins, it.pin) {

@@ -33,7 +33,8 @@ type world struct {
 	region        mesh.Region
 	pins          map[mesh.RoomName]mesh.Pin
 	expires       bool
-	toExpire      int // the number of requests that an expiry takes
+	cutOff, stale bool // from the quorum; from what that has committed
+	toExpire      int  // the number of requests that an expiry takes
 
 	requests []*session.Request
 	parts    map[mesh.ParticipantID]session.Part
@@ -57,6 +58,13 @@ func start(t *testing.T, cfg Config) *bench {
 		Pin:         func(room mesh.RoomName) (pin mesh.Pin) { b.with(func(w *world) { pin = w.pins[room] }); return pin },
 		Expires:     func() bool { return b.now().expires },
 		ClockBehind: func() time.Duration { return b.now().behind },
+		Quorum:      func() bool { return !b.now().cutOff },
+		Sync: func(context.Context) error {
+			if b.now().stale {
+				return errAway
+			}
+			return nil
+		},
 		Inside: func(pin mesh.Pin) (bool, error) {
 			if region := b.now().region; region != "" {
 				return pin.Allows(region), nil
@@ -327,6 +335,21 @@ func TestErasureDropsWhatWaitsAndWhatGoesOn(t *testing.T) {
 		b.joinAs(session.Who{Session: "later", Room: "standup", Identity: "alice"})
 		b.stop()
 		require.Equal(t, []mesh.ParticipantID{"bob", "carol", "later", "namesake of a device"}, b.storedSessions())
+	})
+}
+
+func TestTimelinesWaitUntilTheNodeKnowsAllErasures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := start(t, DefaultConfig())
+		b.with(func(w *world) { w.cutOff, w.stale = true, true })
+		b.join("standup", "alice").End(time.Now(), session.Left)
+		pass(time.Minute)
+		b.with(func(w *world) { w.cutOff = false })
+		pass(time.Minute)
+		require.Empty(t, b.storedSessions())
+		b.with(func(w *world) { w.stale = false })
+		pass(time.Minute)
+		require.Equal(t, []mesh.ParticipantID{"alice"}, b.storedSessions())
 	})
 }
 
