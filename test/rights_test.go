@@ -262,7 +262,8 @@ func TestRemovedGuestChoosesNoOtherIdentity(t *testing.T) {
 
 			n.answers(t, http.StatusUnauthorized, link, "POST /v1/edge", `{"participant_identity":"disguised"}`)
 			assert.Contains(t, n.mayJoin(t, spare), revokedText, room)
-			_, err = n.roomClient().GetParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: room, Identity: "gus"})
+			gus := &livekit.RoomParticipantIdentity{Room: room, Identity: "gus"}
+			_, err = n.roomClient().GetParticipant(t.Context(), gus)
 			require.NoError(t, err, "%s: the other guests stay", room)
 			assert.Equal(t, "success", n.mayJoin(t, other.next), "%s: and can reconnect", room)
 			assert.Equal(t, "success", n.mayJoin(t, enter(mintFor(t, room, token.Claims{}), "newcomer")), room)

@@ -275,7 +275,8 @@ func TestSignInEndsWhenTheProviderStopsVouching(t *testing.T) {
 		c := newConsoleAPI(t)
 		const renew, me = `POST /v1/console/sign-in/refresh {"id_token":%q,"refresh_token":%s}`, "GET /v1/console/me"
 		signIn := func(user string) map[string]json.RawMessage {
-			c.want(http.StatusCreated, c.admin, `POST /v1/operators {"name":%q,"user":%[1]q,"oidc":true,"role":"support"}`, user)
+			c.want(http.StatusCreated, c.admin,
+				`POST /v1/operators {"name":%q,"user":%[1]q,"oidc":true,"role":"support"}`, user)
 			return c.want(http.StatusCreated, "", `POST /v1/console/sign-in/oidc {"id_token":"fresh:%s"}`, user)
 		}
 		dora, eve := signIn("dora"), signIn("eve")
@@ -290,7 +291,8 @@ func TestSignInEndsWhenTheProviderStopsVouching(t *testing.T) {
 
 		c.want(http.StatusNoContent, c.admin, "DELETE /v1/operators/eve")
 		c.deps.Operators.Store = nil // A renewal needs no database.
-		c.want(http.StatusOK, unquoted(c.want(http.StatusOK, "", renew, "fresh:dora", dora["refresh_token"])["token"]), me)
+		renewed := c.want(http.StatusOK, "", renew, "fresh:dora", dora["refresh_token"])
+		c.want(http.StatusOK, unquoted(renewed["token"]), me)
 		c.want(http.StatusUnauthorized, "", renew, "fresh:eve", eve["refresh_token"])
 		time.Sleep(8 * time.Hour)
 		c.want(http.StatusUnauthorized, "", renew, "fresh:dora", dora["refresh_token"])

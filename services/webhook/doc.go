@@ -15,7 +15,7 @@
 //	nobody owns the room        │ the node with the copies delivers them after Config.AdoptAfter
 //	the node stops              │ it first copies its events to nodes that do not drain (leave.go)
 //	the node restarts           │ it continues with its journal, except for events that another node has taken over
-//	node and copy are both lost │ their events are lost, and so is one whose node fails for good before its copy has left
+//	node and copy are both lost │ their events are lost, and so is one whose node is lost before its copy has left
 //
 // An event that begins a room or a visit leaves a will: the event that ends it, in case no owner can announce that (wills.go).
 //

@@ -64,8 +64,8 @@ type File struct {
 		JoinToken string `yaml:"join_token_file"`
 		// The intermediate CA, a file from `meridian ca issuer`. With it this node issues certificates to other nodes, and to itself at its first start.
 		Issuer string `yaml:"issuer"`
-		// Makes a single node create an intermediate CA at its first start, in `mesh-ca` under `data_dir`. The root key is
-		// not kept, so set `mesh.issuer`, which replaces this CA, before you add a node. Default: `false`.
+		// Makes a single node create an intermediate CA at its first start, in `mesh-ca` under `data_dir`. The root
+		// key is not kept, so set `mesh.issuer`, which replaces this CA, before you add a node. Default: `false`.
 		CreateCA bool `yaml:"create_ca"`
 		// The key of the [shared configuration](../operations/configure.md#shared-configuration), from `meridian init` or `meridian join`. With it
 		// the node gets from its mesh the keys that its own file does not have. Default: none.

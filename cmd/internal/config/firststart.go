@@ -87,7 +87,7 @@ func (f *File) dropLoneCA(m *node.MeshConfig, log *slog.Logger) error {
 	// The CA's certificate goes last, so that the next start finishes after a failure.
 	names := []string{m.CertFile, m.CAFile}
 	own, _ := os.ReadFile(ownIssuer(f.DataDir))
-	if former, err := meshnet.ParseIssuer(own); err == nil && isLoneCA(former.Roots()) { // not overwritten by the new one
+	if former, err := meshnet.ParseIssuer(own); err == nil && isLoneCA(former.Roots()) { // unless it was overwritten
 		names = slices.Insert(names, 0, ownIssuer(f.DataDir))
 	}
 	for _, name := range names {

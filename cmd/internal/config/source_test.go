@@ -131,5 +131,5 @@ func TestNodeCreatesItsCAOnce(t *testing.T) {
 	require.NoFileExists(t, own)
 
 	f.Mesh.Issuer, f.Mesh.Seeds = "", []string{"10.0.0.2:7946"}
-	require.ErrorContains(t, f.CreateCA(&cfg.Mesh, quiet), "restore the folder", "a node of a mesh that has lost its disk")
+	require.ErrorContains(t, f.CreateCA(&cfg.Mesh, quiet), "restore the folder", "a node that has lost its disk")
 }
