@@ -2,6 +2,8 @@ package registry
 
 import (
 	"fmt"
+	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -9,12 +11,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/tenant/project"
-	"github.com/meridian-sfu/meridian/test/support/clustertest"
 	"github.com/meridian-sfu/meridian/test/support/kvtest"
 )
 
@@ -91,14 +94,26 @@ func addDeleted(tb testing.TB, n *testNode, from, to int) {
 	require.NoError(tb, n.store.Put(tb.Context(), records...))
 }
 
+// alone is the network of a node without others.
+type alone struct{ cluster.Network }
+
+func (alone) NodeID() mesh.NodeID { return "a" }
+
+func (alone) HandleService(string, func(mesh.NodeID, io.ReadWriteCloser)) {}
+
 // BenchmarkCreateAndDelete takes a project through its three records, after many others.
 func BenchmarkCreateAndDelete(b *testing.B) {
 	for _, past := range []int{100, 10_000} {
 		b.Run(fmt.Sprint("after ", past), func(b *testing.B) {
-			m := &testMesh{clustertest.New(b), b, kvtest.NewGroup(), b.TempDir()}
-			a := m.start("a", key1, "", true)
+			log, reg := slog.New(slog.DiscardHandler), prometheus.NewRegistry()
+			nodes := cluster.New(cluster.Deps{Net: alone{}, Members: func() []mesh.NodeInfo { return nil }, Metrics: reg}, log)
+			a := &testNode{store: kvtest.Start(b, b.TempDir()).Join(kvtest.NewGroup())}
+			var err error
+			a.Registry, err = New(Config{SealKey: key1}, Deps{Store: a.store.Store, Cluster: nodes, Table: project.NewTable()},
+				log, reg)
+			require.NoError(b, err)
 			addDeleted(b, a, 0, past)
-			a.readStore()
+			require.NoError(b, a.sync(b.Context()))
 			for i := past; b.Loop(); i++ {
 				createAndDelete(b, a, numbered(i))
 				require.NoError(b, a.markDeleted(b.Context(), numbered(i)))

@@ -33,7 +33,7 @@ const key1, key2 = "the first seal key", "the second seal key"
 
 type testMesh struct {
 	*clustertest.Mesh
-	t    testing.TB
+	t    *testing.T
 	raft *kvtest.Group
 	dir  string
 }

@@ -40,7 +40,7 @@ type Mesh struct {
 	// Ephemeral has those of the nodes added later whose disks end with them.
 	Ephemeral []mesh.NodeID
 
-	t  testing.TB
+	t  *testing.T
 	ca *meshnet.CA
 
 	mu      sync.Mutex
@@ -67,7 +67,7 @@ type Node struct {
 }
 
 // New returns a mesh without nodes. t is that of testbubble.Run.
-func New(t testing.TB) *Mesh {
+func New(t *testing.T) *Mesh {
 	t.Helper()
 	ca, err := meshnet.NewCA("test mesh", certLife)
 	m := &Mesh{
