@@ -46,7 +46,9 @@ func TestCopiesGetEachValueAsItIs(t *testing.T) {
 	type name string
 	leader, follower := twoCopies(t)
 	values := []any{
-		nil, 0, -1, uint32(1 << 31), int64(-1 << 63), 1.5, 2.0, true, "", name("é"), "\xff\x00x", []byte{}, []byte("x"),
+		nil, 0, -1, uint32(1 << 31), int64(-1 << 63), 1.5, 2.0, true, "", name("é"), "\xff\x00x",
+		[]byte{},
+		[]byte("x"),
 		[]byte(nil), new(7),
 	}
 	var direct, copied []string

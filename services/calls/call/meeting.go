@@ -84,7 +84,8 @@ func (c *Call) AddLink(by, link, title string, ended []string, now time.Time) er
 	case len(links) >= MaxLinks:
 		return ErrManyLinks
 	}
-	c.Links, c.Meeting, c.Direct = append(links, link), true, false // Nodes can enforce nothing on a direct path.
+	links = append(links, link)
+	c.Links, c.Meeting, c.Direct = links, true, false // Nodes can enforce nothing on a direct path.
 	if c.Title == "" {
 		c.Title = title
 	}
