@@ -193,8 +193,8 @@ limits:                      # a second; 0: no limit. Joins above a limit wait u
   requests_per_address: 1000 # for an edge or a token (/v1/edge, /v1/edges); more get status 429
   queue_delay: 500ms         # an overloaded node refuses new joins, rings and API requests after this wait
 
-backup:                      # scheduled backups of the whole mesh (docs/operations/backup.md); none without a folder or bucket
-  every: 24h
+backup:                      # scheduled backups of the whole mesh (docs/operations/backup.md); by default on the nodes
+  every: 24h                 # 0s: none
   keep: 14                   # complete backups
   without_recordings: false  # true: only their list
   storage:

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/meridian-sfu/meridian/cluster/raft"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/backup"
+	"github.com/meridian-sfu/meridian/node/internal/admission"
 	"github.com/meridian-sfu/meridian/node/internal/roomsapi"
 	"github.com/meridian-sfu/meridian/sfu/directory"
 	"github.com/meridian-sfu/meridian/tenant/project"
@@ -17,10 +19,11 @@ func (c *Config) Stores() backup.Node {
 	n := backup.Node{
 		ID: c.ID, Region: c.Region, Release: c.Version, DataDir: c.DataDir, Renews: a.IssuerFile != "" || a.TokenFile != "",
 		Postgres: c.Calls.Database, DatabaseNode: c.Calls.DatabaseNode, Storage: c.Media.Recording.Storage, Seals: c.Projects.SealKey != "",
-		SealKey: c.Projects.SealKey, OldSealKey: c.Projects.OldSealKey,
+		SealKey: c.Projects.SealKey, OldSealKey: c.Projects.OldSealKey, Zone: c.DNS.Zone,
 	}
 	if c.Shared != nil {
-		n.SharedKey = c.Shared.Key
+		key := c.Backup.Storage.Key
+		n.SharedKey, n.SharesBackupKey = c.Shared.Key, key != "" && bytes.Contains(c.Shared.Document.Text, []byte(key))
 	}
 	return n
 }
@@ -33,7 +36,9 @@ func newBackups(l layers) *backup.Service {
 		Rooms: rooms.list, Reopen: rooms.reopen,
 		UnstoredCalls: func() int { return l.services.calls.Database().Waiting },
 		Founded:       raft.Founded, UpdateRecord: group.Store().Update,
-		Record: func(key string) string { return group.Store().Get(key).Data },
+		Record:            func(key string) string { return group.Store().Get(key).Data },
+		CA:                func() string { return l.mesh.net.Identity().FirstCA().String() },
+		EndOperatorTokens: admission.NewSignIns(l.mesh.revocations).EndOperatorTokens,
 		Mesh: func() string {
 			if s := group.Status(); s.Ready && group.CaughtUp() {
 				return s.ClusterID

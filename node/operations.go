@@ -62,7 +62,7 @@ func newOperationsLayer(l layers) (*operationsLayer, error) {
 	}
 	history := newUsageCollector(l)
 	diagnostics := newDiagnostics(l, schedule)
-	server, err := newAPI(l, apiParts{rooms, drainer, backups, diagnostics, newReporter(l, history)})
+	server, err := newAPI(l, apiParts{rooms, drainer, backups, diagnostics, newReporter(l, history, schedule)})
 	if err != nil {
 		return nil, err
 	}
@@ -101,14 +101,14 @@ func newDiagnostics(l layers, backups *backup.Scheduler) *status.Diagnostics {
 	})
 }
 
-func newReporter(l layers, history *usage.Collector) *status.Reporter {
+func newReporter(l layers, history *usage.Collector, backups *backup.Scheduler) *status.Reporter {
 	m, media := l.mesh, l.media
 	return status.NewReporter(l.statusConfig(), status.ReporterDeps{
 		Gossip: m.gossip, Cluster: m.cluster, Raft: m.raft, Addresses: m.address.statuses, Revoked: m.members.revoked,
 		Cascade: media.cascade, Directory: media.directory, Rooms: media.rooms, Origins: media.origins,
 		DB: l.services.db, Webhooks: l.services.webhooks, Load: l.load, Draining: l.draining, Warnings: l.warnings,
 		Digests: func() status.Digests { return l.settings.get().sharedDigests(l.keys.ofConfig()) },
-		History: history.Encode,
+		History: history.Encode, Backups: backups.Status,
 	}, l.log)
 }
 

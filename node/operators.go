@@ -54,8 +54,9 @@ func (c *Config) validateConsole() error {
 func ofConsole(err error) string { return strings.ReplaceAll(err.Error(), "auth.oidc", "console.oidc") }
 
 func newOperators(l layers) *api.Operators {
+	signIns := admission.NewSignIns(l.mesh.revocations)
 	return &api.Operators{
-		Store: operatorStore{l.services.calls}, Revocations: admission.NewSignIns(l.mesh.revocations),
+		Store: operatorStore{l.services.calls}, Revocations: signIns, Outdated: signIns.OperatorTokenEnded,
 		URL: l.cfg.consoleURL(), Provider: consoleProvider(l.cfg.Console.OIDC),
 	}
 }

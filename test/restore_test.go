@@ -432,3 +432,47 @@ func TestBackupHasTheStorageOfEachNode(t *testing.T) {
 		}, m.Storages)
 	})
 }
+
+// restoreOnNewMachine starts a mesh of one node that the backup does not know, and returns what the restore has said.
+func restoreOnNewMachine(
+	t *testing.T, archive []byte, region mesh.Region, change func(*node.Config),
+) (*testNode, string) {
+	t.Helper()
+	var said string
+	return startMeshWith(t, func(c *node.Config) {
+		change(c)
+		all := backup.Parts{Data: true, Database: true, Storage: true}
+		restored, err := backup.Restore(t.Context(), bytes.NewReader(archive), new(c.Stores()), all)
+		require.NoError(t, err)
+		said = strings.Join(restored.Done, "\n")
+	}, region)[0], said
+}
+
+func TestNewMachineGetsTheDataOfAllNodes(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		b := takeBackupUnderLoad(t, func(*node.Config) {})
+		var first *node.Config
+		n, said := restoreOnNewMachine(t, b.archive, "us-west", func(c *node.Config) { first = c })
+		require.Contains(t, said, "what is pinned to eu-west is not restored here")
+		require.NoFileExists(t, filepath.Join(first.RecordingsFolder(), "talks/carol.webm"))
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			got := n.publicState(t, c)
+			require.Equal(c, b.state.Users, got.Users)
+			require.Len(c, got.Files, 1)
+			require.Subset(c, b.state.Files, got.Files)
+		}, patience(t), 200*time.Millisecond)
+		kill(t, n)
+
+		t.Log("a node in the region gets the rest")
+		nodes := startMeshWith(t, func(c *node.Config) {
+			parts := backup.Parts{Data: true, AllNodes: true}
+			if c.Region == "eu-west" {
+				parts = backup.Parts{Pinned: true}
+			}
+			_, err := backup.Restore(t.Context(), bytes.NewReader(b.archive), new(c.Stores()), parts)
+			require.NoError(t, err)
+		}, "us-east", "eu-west")
+		b.isIn(t, nodes)
+	})
+}

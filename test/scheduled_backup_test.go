@@ -2,14 +2,20 @@ package test
 
 import (
 	"bytes"
+	"encoding/base64"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/bench/lab/tests3"
+	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/backup"
 	"github.com/meridian-sfu/meridian/services/recording/storage"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
@@ -61,6 +67,85 @@ func TestScheduledBackupsOutliveEachNode(t *testing.T) {
 			witness.awaitWarning(t, "backups", false)
 			require.True(t, list()[0].Complete)
 			require.Len(t, bucket.Keys(), 4)
+		}
+	})
+}
+
+// Nothing is configured but a key.
+func TestEveryFixedNodeKeepsTheBackups(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		const secret = "0123456789abcdef0123456789abcdef"
+		nodes := startMeshWith(t, func(c *node.Config) {
+			c.Projects.SealKey, c.Ephemeral, c.Backup.Every = secret, c.Region == "us-west", 2*time.Minute
+			c.Backup.OrOnNodes(c.Stores())
+		}, "us-east", "eu-west", "ap-south", "us-west")
+		require.Equal(t, &api.Backups{Scheduled: true, OnNodes: true}, nodes[3].status(t).Backups)
+		for name, tags := range map[string]map[string]string{"open": nil, "pinned": pinTags("eu-west")} {
+			room := &livekit.CreateRoomRequest{Name: name, Metadata: "about-" + name, Tags: tags, EmptyTimeout: 3000}
+			require.Eventually(t, func() bool {
+				_, err := nodes[1].roomService().CreateRoom(t.Context(), room)
+				return err == nil
+			}, patience(t), 100*time.Millisecond)
+		}
+		succeeds[any](t, nodes[0], userToken(t, "ada"), "PUT", "/v1/users/me", `{"name":"Ada Example"}`)
+		join(t, nodes[0], "lobby", "visitor", personOptions{}).Disconnect()
+		time.Sleep(90 * time.Second)
+		whole, _ := nodes[0].fetchBackup(t, func() {})
+		m, err := backup.Verify(bytes.NewReader(whole), "")
+		require.NoError(t, err)
+		require.NotZero(t, m.Database.Rows["session_legs"])
+
+		require.NoDirExists(t, nodes[3].cfg.Backup.Storage.Folder)
+		require.False(t, nodes[3].status(t).Backups.Succeeded.IsZero())
+		var archive bytes.Buffer
+		for _, n := range nodes[:3] {
+			require.Empty(t, n.status(t).Warnings)
+			repo, err := backup.OpenRepository(n.cfg.Backup.Storage, secret)
+			require.NoError(t, err)
+			list, err := repo.List(t.Context())
+			require.NoError(t, err)
+			require.Len(t, list, 1, n.cfg.ID)
+			stored, err := os.ReadFile(filepath.Join(n.cfg.DataDir, "backups", list[0].Name))
+			require.NoError(t, err)
+			require.NotContains(t, string(stored), "Ada Example")
+			archive.Reset()
+			m, err = repo.Get(t.Context(), list[0].Name, &archive, "")
+			require.NoError(t, err)
+			require.True(t, m.Complete())
+			require.Contains(t, archive.String(), "about-open")
+			require.NotContains(t, archive.String(), "about-pinned")
+			require.NotContains(t, archive.String(), base64.StdEncoding.EncodeToString([]byte("visitor")), "a timeline")
+		}
+		require.Contains(t, string(whole), base64.StdEncoding.EncodeToString([]byte("visitor")))
+		kill(t, nodes...)
+		n, _ := restoreOnNewMachine(t, archive.Bytes(), "eu-north", func(*node.Config) {})
+		require.Eventually(t, func() bool {
+			me, _ := n.tryAs(t, "ada", "GET", "/v1/users/me", "")
+			return bytes.Contains(me, []byte("Ada Example"))
+		}, patience(t), 100*time.Millisecond)
+		require.Equal(t, &api.Backups{}, n.status(t).Backups)
+	})
+}
+
+// Only one node may have the credentials, or be in the right region.
+func TestBackupsOnTheNodesGiveWayToAStorage(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		folder := t.TempDir()
+		nodes := startMeshWith(t, func(c *node.Config) {
+			if c.Projects.SealKey, c.Backup.Every = strings.Repeat("s", 32), 4*time.Minute; c.Region == "eu-west" {
+				c.Backup.Storage.Folder, c.Backup.Every = folder, time.Minute
+			}
+			c.Backup.OrOnNodes(c.Stores())
+		}, backupRegions...)
+		time.Sleep(200 * time.Second)
+		made, _ := filepath.Glob(filepath.Join(folder, "*.tar"))
+		require.GreaterOrEqual(t, len(made), 3)
+		for _, n := range nodes {
+			require.NoDirExists(t, filepath.Join(n.cfg.DataDir, "backups"))
+			require.False(t, n.status(t).Backups.OnNodes)
+			require.WithinDuration(t, time.Now(), n.status(t).Backups.Succeeded, 80*time.Second)
 		}
 	})
 }

@@ -16,6 +16,14 @@ import (
 	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
+func storeEncrypted(t *testing.T, sharedKey, folder, name string, archive []byte) {
+	key, err := hkdf.Key(sha256.New, []byte(sharedKey), nil, "meridian backups 1", 32) // as the manual says
+	require.NoError(t, err)
+	store, err := storage.Open(storage.Config{Folder: folder, Key: hex.EncodeToString(key)})
+	require.NoError(t, err)
+	require.NoError(t, store.Put(t.Context(), name, bytes.NewReader(archive)))
+}
+
 // All that is left of a mesh is /etc/meridian, and a directory with a backup that is encrypted and one that is not.
 func TestScheduledBackupRestoresWithTheSharedKey(t *testing.T) {
 	dir, _ := found(t)
@@ -28,11 +36,7 @@ func TestScheduledBackupRestoresWithTheSharedKey(t *testing.T) {
 	require.NoError(t, err)
 	secret, err := os.ReadFile(filepath.Join(dir, "shared.key"))
 	require.NoError(t, err)
-	key, err := hkdf.Key(sha256.New, bytes.TrimSpace(secret), nil, "meridian backups 1", 32) // as the manual says
-	require.NoError(t, err)
-	store, err := storage.Open(storage.Config{Folder: folder, Key: hex.EncodeToString(key)})
-	require.NoError(t, err)
-	require.NoError(t, store.Put(t.Context(), filepath.Base(encrypted), bytes.NewReader(archive)))
+	storeEncrypted(t, strings.TrimSpace(string(secret)), folder, filepath.Base(encrypted), archive)
 	t.Setenv("MERIDIAN_BACKUP_STORAGE_FOLDER", folder)
 
 	for _, file := range []string{plain, encrypted} {

@@ -108,7 +108,9 @@ func (c *cluster) containerOf(p pod, host *testhosts.Host, hostIP string) *conta
 		if ref := e.ValueFrom.FieldRef; ref != nil {
 			value = map[string]string{"metadata.name": p.Metadata.Name, "status.hostIP": hostIP}[ref.FieldPath]
 		} else if ref := e.ValueFrom.SecretKeyRef; ref != nil {
-			value = string(secretData(ref.Name)[ref.Key])
+			if value = string(secretData(ref.Name)[ref.Key]); value == "" && ref.Optional {
+				continue
+			}
 		}
 		require.NotEmpty(t, value, e.Name)
 		k.env[e.Name] = value

@@ -33,7 +33,10 @@ type containerSpec struct {
 		Name, Value string
 		ValueFrom   struct {
 			FieldRef     *struct{ FieldPath string }
-			SecretKeyRef *struct{ Name, Key string }
+			SecretKeyRef *struct {
+				Name, Key string
+				Optional  bool
+			}
 		}
 	}
 	EnvFrom []struct{ SecretRef struct{ Name string } }

@@ -104,3 +104,9 @@ func existing(dir string) string {
 		dir = filepath.Dir(dir)
 	}
 }
+
+// Size returns the bytes of the file system of dir, or 0 if they cannot be determined. dir need not exist.
+func Size(dir string) int64 {
+	s, _ := spaceOf(existing(dir))
+	return int64(s.size) // #nosec G115 -- a size
+}

@@ -2,7 +2,10 @@ package meshnet
 
 import (
 	"crypto/ed25519"
+	"crypto/hkdf"
+	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
 	"encoding/pem"
 	"errors"
 	"regexp"
@@ -24,6 +27,16 @@ func (ca *CA) RootKey() (string, error) {
 	}
 	encode := base64.RawURLEncoding.EncodeToString
 	return rootKeyKind + "." + encode(ca.cert.Raw) + "." + encode(key.Seed()), nil
+}
+
+// Secret derives a secret for a purpose from the CA's key, so that whoever keeps the root key has that too.
+func (ca *CA) Secret(purpose string) (string, error) {
+	key, ok := ca.key.(ed25519.PrivateKey)
+	if !ok {
+		return "", errors.New("meshnet: only a CA with an Ed25519 key gives secrets")
+	}
+	secret, err := hkdf.Key(sha256.New, key.Seed(), nil, purpose, sha256.Size)
+	return hex.EncodeToString(secret), err
 }
 
 // ParseRootKey finds a root key in a pasted text, which may have line breaks. Its error does not quote the text.

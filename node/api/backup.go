@@ -23,6 +23,13 @@ const (
 	backupStall = 5 * time.Minute
 )
 
+// Backups describes the scheduled backups of the mesh.
+type Backups struct {
+	Scheduled bool      `json:"scheduled"`
+	OnNodes   bool      `json:"on_nodes,omitempty"`    // no storage is named, so they are only on the fixed nodes
+	Succeeded time.Time `json:"last_success,omitzero"` // when the latest complete one began
+}
+
 func auditBackup(*http.Request) (action, object, change string) { return audit.MeshBackup, "mesh", "" }
 
 // backup streams an archive of all that the mesh stores. ?recordings=false leaves their files out.

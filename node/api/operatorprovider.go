@@ -126,6 +126,8 @@ func (a *API) signInByProvider(c *consoleRequest) (any, error) {
 	has, err := realm.Change(c.Context(), user, func(o *account.Account) error {
 		if !p.knows(o) {
 			return account.ErrNoAccount
+		} else if o.Held {
+			return account.ErrHeld
 		}
 		o.SignIns = append(slices.Clone(o.SignIns[max(0, len(o.SignIns)+1-maxProviderSignIns):]), s)
 		return nil
@@ -161,7 +163,7 @@ func vouchedTokens(realm *account.Realm, c *token.Claims, refresh string) (*acco
 // refreshByProvider continues a sign-in.
 func (a *API) refreshByProvider(ctx context.Context, realm *account.Realm, refresh, idToken string) (any, error) {
 	claims, err := token.Verify(refreshKeys(realm), refresh, time.Now())
-	if err != nil {
+	if outdated := a.deps.Operators.Outdated; err != nil || outdated != nil && outdated(claims.NotBefore) {
 		return nil, errConsoleToken
 	}
 	p := a.deps.Operators.Provider

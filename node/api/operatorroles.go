@@ -133,6 +133,9 @@ func (a *API) namedCaller(r *http.Request) (_ caller, isNamed bool) {
 	} else if err != nil {
 		return caller{refusal: account.ErrUndecided}, true
 	}
+	if outdated := a.deps.Operators.Outdated; outdated != nil && outdated(claims.NotBefore) {
+		return caller{refusal: errConsoleToken}, true
+	}
 	has := roleOf(claims.Attributes)
 	id, err := mesh.ParseProject(cmp.Or(has.Project, mesh.DefaultProject.String()))
 	c := caller{role: roles[has.Role], project: id, everywhere: has.Project == "", actor: actorOperator + string(claims.Identity), person: claims}

@@ -26,6 +26,8 @@ type Operators struct {
 	Revocations account.Revocations
 	URL         string    // of the console's page; without it nobody signs in
 	Provider    *Provider // may be nil
+	// Outdated reports whether a restore has ended the access tokens of a time. It may be nil.
+	Outdated func(issued time.Time) bool
 }
 
 // Operator is a named operator, without secrets.
@@ -34,6 +36,7 @@ type Operator struct {
 	Role
 	OIDC           bool `json:"oidc,omitempty"`            // The operator signs in at the identity provider, and has no passkeys.
 	ProjectDeleted bool `json:"project_deleted,omitempty"` // The operator needs another role to sign in.
+	Held           bool `json:"held,omitempty"`            // after a restore, until the role is set again
 }
 
 // OperatorList is the answer of GET /v1/operators.
@@ -87,7 +90,7 @@ func (a *API) openOperators() (*account.Realm, error) {
 
 func describeOperator(of *account.Account, asking string) Operator {
 	o := Operator{View: of.View(asking), Role: roleOf(of.Attributes), OIDC: of.Attributes[issuerAttribute] != ""}
-	if o.OIDC {
+	if o.Held = of.Held; o.OIDC {
 		o.InvitedUntil = time.Time{}
 		o.Devices = slices.DeleteFunc(o.Devices, func(d account.DeviceView) bool { return time.Since(d.SignedInAt) > providerTTL })
 	}
@@ -193,7 +196,8 @@ func (a *API) completeInvitee(c *consoleRequest, who *OperatorInvitee) error {
 	return nil
 }
 
-// changeOperator gives an operator another role, and ends the tokens that have the former one.
+// changeOperator gives an operator another role, and ends the tokens that have the former one. With any role, it
+// confirms an operator who is held.
 func (a *API) changeOperator(c *consoleRequest) (any, error) {
 	id := c.PathValue("id")
 	c.entry.Object = audit.Operator(id)
@@ -222,6 +226,7 @@ func (a *API) changeOperator(c *consoleRequest) (any, error) {
 			o.Attributes = next.attributes(o.Attributes[issuerAttribute])
 			o.SignOutEverywhere()
 		}
+		o.Held = false
 		return nil
 	})
 	if err == nil {
@@ -286,7 +291,7 @@ func (a *API) mayStepDown(c *consoleRequest, id string) error {
 	all, err := a.allOperators(c.Context())
 	if err != nil || slices.ContainsFunc(all, func(o *account.Account) bool {
 		canSignIn := len(o.Passkeys) > 0 || len(o.SignIns) > 0 && a.deps.Operators.Provider.knows(o)
-		return o.User != id && canSignIn && roleOf(o.Attributes).Role == RoleAdministrator
+		return o.User != id && canSignIn && !o.Held && roleOf(o.Attributes).Role == RoleAdministrator
 	}) {
 		return err
 	}

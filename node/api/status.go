@@ -22,6 +22,7 @@ type Status struct {
 
 	PublicAddresses []PublicAddress `json:"public_addresses,omitempty"` // that this node has found, IPv4 first
 	Redundancy      *Redundancy     `json:"redundancy,omitempty"`       // absent if the node's release does not report it
+	Backups         *Backups        `json:"backups,omitempty"`          // likewise
 	Database        *DatabaseStatus `json:"database,omitempty"`         // absent with PostgreSQL, and before its first use
 }
 

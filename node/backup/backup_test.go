@@ -31,7 +31,7 @@ const (
 	runningEntry = `{"Format":1,"Recording":{"ID":"EG_running"}}`
 )
 
-var everything = Parts{true, true, true}
+var everything = Parts{Data: true, Database: true, Storage: true}
 
 func put(t testing.TB, dir string, files map[string]string) {
 	t.Helper()
@@ -175,7 +175,7 @@ func TestKeysNeverComeFromTheNetwork(t *testing.T) {
 	w, err := newWriter(&sent, newHeader("dev"))
 	require.NoError(t, err)
 	m := new(Manifest)
-	require.NoError(t, errors.Join(used.writeData(t.Context(), w, m, false), w.finish(m)))
+	require.NoError(t, errors.Join(used.writeData(t.Context(), w, m, extent{}), w.finish(m)))
 	require.NotContains(t, sent.String(), "private")
 	require.NotContains(t, sent.String(), "identity")
 	require.Contains(t, fmt.Sprint(m.Omissions()), "acme, mesh-ca, node.key of node eu-1")
@@ -235,7 +235,6 @@ func TestUnfitTargetIsRefused(t *testing.T) {
 	for want, change := range map[string]func(*Node){
 		"is not empty, it has revoked":        func(n *Node) { put(t, n.DataDir, map[string]string{"revoked": "later"}) },
 		"is not empty, it has mesh-ca":        func(n *Node) { put(t, n.DataDir, map[string]string{"mesh-ca/ca.key": "another"}) },
-		"set node.id to one of eu-1":          func(n *Node) { n.ID = "eu-2" },
 		"leave recording.storage out":         func(n *Node) { n.Storage.Folder = t.TempDir() },
 		"is not empty, it has calls/calls.db": func(n *Node) { addUser(t, n.Database(), "bob") },
 	} {
@@ -352,10 +351,6 @@ func TestDatabaseChangesItsEngine(t *testing.T) {
 	require.Contains(t, rowsOf(t, n.Database()), "bob")
 
 	back := emptyNode(t)
-	require.ErrorContains(t, restoreInto(t, back, ofPostgres, everything), "set calls.database_node")
-	back.DatabaseNode = "us-1"
-	require.ErrorContains(t, restoreInto(t, back, ofPostgres, Parts{Database: true}), "node us-1 keeps the calls database")
-	back.DatabaseNode = back.ID
 	require.NoError(t, restoreInto(t, back, ofPostgres, everything))
 	require.Equal(t, rows, rowsOf(t, back.Database()))
 }

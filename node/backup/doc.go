@@ -7,6 +7,9 @@
 // Each of these streams is an archive of the same format (archive.go), which its reader checks and passes on without storing it. folder.go says
 // what becomes of each file in a data folder. Private keys are read only by [AddMachine] and [FromDisk], from the disk of the calling process.
 //
+// A mesh that names no storage keeps scheduled backups on its nodes (onnodes.go). A restore can give one node the data
+// of all (heir.go), and holds the operators that it brings back (revived.go).
+//
 // # Entry points
 //
 // In a node: [New], [Service.Write], [Service.Run], [NewScheduler], [CheckFinished].

@@ -23,16 +23,22 @@ const (
 	identity                    // So it is with this, and only if the node cannot get a new one.
 	recordings                  // read as a storage, which knows the files that still grow
 	anew                        // not copied, for the reason in the table
+	untouched                   // neither copied nor replaced
 )
 
 func (t treatment) private() bool { return t == secret || t == identity }
 
+// Folder is the directory in a node's data directory that has the backups of a mesh which names no storage.
+const Folder = "backups"
+
 const (
 	listFolder       = "recorder/list"
 	recordingsFolder = "recordings"
+	webhooksFile     = "webhooks/queue.jsonl"
 	keeperFile       = "calls/keeper.json"
 	hadFile          = "calls/had-database"
 	databaseFile     = "calls/calls.db"
+	replicaFolder    = "calls/raft"
 	interimFile      = "calls/interim.db"
 	interimKeeper    = "calls/interim.json"
 	roomsFile        = "restored-rooms.json"
@@ -46,11 +52,12 @@ var dataFolder = map[string]treatment{
 	"networks": copied, "usage.json": copied, "meter.json": copied, "key-uses.json": copied,
 	"projects.json": copied, "ingresses": copied, "revocations": copied, // in place of the store, from release 0.4
 	kv.FileName: copied, sharedconfig.FileName: copied, // encrypted at rest; the node puts their records into Raft again
-	"webhooks": parent, "webhooks/queue.jsonl": copied, // A node drops a last line that is not whole.
+	"webhooks": parent, webhooksFile: copied, // A node drops a last line that is not whole.
 	"calls": parent, keeperFile: copied, hadFile: copied,
 	"recorder": parent, listFolder: copied, recordingsFolder: recordings,
 	"mesh-ca": secret, "acme": secret,
 	"node.key": identity, "node.crt": identity, "ca.crt": identity,
+	Folder: untouched,
 
 	databaseFile: anew, databaseFile + "-journal": anew, // The dump has the rows.
 	interimFile: anew, interimFile + "-journal": anew, interimKeeper: anew, // The manifest names these timelines as left out.
@@ -58,7 +65,7 @@ var dataFolder = map[string]treatment{
 	"peers.json":          anew,                        // A new mesh would wait for the nodes of the old one.
 	"calls/restart.json":  anew,                        // Its calls end within minutes.
 	"calls/pending.jsonl": anew,                        // Its calls are running, or about to reach the database.
-	"calls/raft":          anew,                        // The dump has what its log has committed.
+	replicaFolder:         anew,                        // The dump has what its log has committed.
 	"calls/aside":         anew,                        // These files are not the mesh's database.
 	"public-address":      anew,                        // The machine may be another one.
 	"webhooks/signer":     anew,                        // Release 0.3 would refuse an archive with it.

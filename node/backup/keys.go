@@ -42,8 +42,29 @@ func keysOf(configured string, secrets []string) (keys []string) {
 	return keys
 }
 
-// open tries each key. A file that is not encrypted opens with any.
+// open tries each key, and then the one beside the file. A file that is not encrypted opens with any.
 func (r *Repository) open(ctx context.Context, name string) (storage.File, error) {
+	f, err := r.openWithOwnKeys(ctx, name)
+	if !errors.Is(err, ErrEncrypted) {
+		return f, err
+	}
+	if f, err = r.openWithOwnKeys(ctx, name+keyExt); err != nil {
+		return nil, ErrEncrypted
+	}
+	key, err := io.ReadAll(io.LimitReader(f, 1<<10))
+	if err = errors.Join(err, f.Close()); err != nil {
+		return nil, err
+	}
+	c := r.config
+	c.Key = string(key)
+	other, err := OpenRepository(c)
+	if err != nil {
+		return nil, ErrEncrypted
+	}
+	return other.openWithOwnKeys(ctx, name)
+}
+
+func (r *Repository) openWithOwnKeys(ctx context.Context, name string) (storage.File, error) {
 	for _, store := range r.stores {
 		if f, err := store.Open(ctx, name); !errors.Is(err, storage.ErrKey) {
 			return f, err

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
@@ -51,20 +52,20 @@ func FromDisk(ctx context.Context, to io.Writer, local *Machine, withoutRecordin
 	if err != nil {
 		return nil, err
 	}
-	m := new(Manifest)
+	m := &Manifest{By: local.ID, Zone: local.Zone}
 	m.leaveOut("the other nodes, and the open rooms", "--from-disk was given")
-	m.noteSwitch(withoutRecordings)
-	if keeper := cmp.Or(local.DatabaseNode, local.chosenKeeper()); local.Postgres != "" || keeper == local.ID {
+	m.noteExtent(extent{WithoutRecordings: withoutRecordings})
+	if keeper := cmp.Or(local.DatabaseNode, local.chosenKeeper()); local.hasDatabase(keeper) {
 		err = w.try(m, "the calls database", func() error {
 			return local.writeDatabase(w, m, func(out io.Writer) (sqldb.Summary, error) { return sqldb.Dump(ctx, local.Database(), true, out) })
 		})
 	} else if keeper != "" {
-		m.leaveOut("the calls database", "node "+string(keeper)+" keeps it")
+		m.leaveOut("the calls database", "this node has no copy of it")
 	} else {
 		local.noteUnplaced(m)
 	}
 	if err == nil {
-		err = local.writeData(ctx, w, m, withoutRecordings)
+		err = local.writeData(ctx, w, m, extent{WithoutRecordings: withoutRecordings})
 	}
 	if err == nil && local.shares() && !withoutRecordings {
 		err = w.try(m, "the recordings in "+m.Nodes[0].Storage, func() error { return local.writeStorage(ctx, w, m, nil, m.Nodes[0].Running) })
@@ -76,6 +77,11 @@ func FromDisk(ctx context.Context, to io.Writer, local *Machine, withoutRecordin
 		return nil, err
 	}
 	return m, w.finish(m)
+}
+
+// hasDatabase reports whether the node reaches PostgreSQL, has a replica, or has the single file of release 0.4.
+func (l *Machine) hasDatabase(keeper mesh.NodeID) bool {
+	return l.Postgres != "" || keeper == l.ID || hasFiles(l.path(replicaFolder)) && hasFiles(l.path(databaseFile))
 }
 
 func (l *Machine) writePrivate(w *writer, m *Manifest) error {

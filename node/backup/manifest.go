@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -29,7 +30,10 @@ func newHeader(release string) Header { return Header{format, release, time.Now(
 // Manifest says what an archive has, and what it lacks.
 type Manifest struct {
 	Header
-	Mesh     string        `json:"mesh,omitempty"` // the ID of its ownership group
+	Mesh     string        `json:"mesh,omitempty"`     // the ID of its ownership group
+	By       mesh.NodeID   `json:"by,omitempty"`       // the node that has made it; empty from release 0.4
+	Zone     string        `json:"dns_zone,omitempty"` // that node's dns.zone
+	CA       string        `json:"ca,omitempty"`       // the fingerprint of the mesh's CA
 	Rooms    int           `json:"rooms"`
 	Database *DatabaseInfo `json:"database,omitempty"`
 	Nodes    []NodeInfo    `json:"nodes"`
@@ -39,7 +43,7 @@ type Manifest struct {
 
 // DatabaseInfo describes the dump of the calls database.
 type DatabaseInfo struct {
-	Node mesh.NodeID `json:"node,omitempty"` // that kept the SQLite file; empty for PostgreSQL
+	Node mesh.NodeID `json:"node,omitempty"` // whose SQLite file was read; empty for PostgreSQL
 	sqldb.Summary
 }
 
@@ -104,8 +108,15 @@ func (m *Manifest) Omissions() []Omission {
 }
 
 // Complete reports whether the archive has all that it should have.
-func (m *Manifest) Complete() bool {
-	return !slices.ContainsFunc(m.LeftOut, func(o Omission) bool { return o.Failed })
+func (m *Manifest) Complete() bool { return m.firstFailure() == nil }
+
+func (m *Manifest) firstFailure() error {
+	for _, o := range m.LeftOut {
+		if o.Failed {
+			return fmt.Errorf("it lacks %s: %s", o.What, o.Why)
+		}
+	}
+	return nil
 }
 
 func (m *Manifest) node(id mesh.NodeID) *NodeInfo {
@@ -113,6 +124,19 @@ func (m *Manifest) node(id mesh.NodeID) *NodeInfo {
 		return &m.Nodes[i]
 	}
 	return nil
+}
+
+// standIn returns the node whose files a restore gives to one with an ID: that one, or else the one that was most
+// likely up to date. It is nil for a backup without nodes.
+func (m *Manifest) standIn(id mesh.NodeID) *NodeInfo {
+	n := cmp.Or(m.node(id), m.node(m.By))
+	if n == nil && m.Database != nil {
+		n = m.node(m.Database.Node)
+	}
+	if n == nil && len(m.Nodes) > 0 {
+		n = &m.Nodes[0]
+	}
+	return n
 }
 
 // Verify reads a whole archive, and returns its manifest if a release can restore it. Errors: those of an archive, and of the reader.

@@ -32,6 +32,7 @@ type Node struct {
 	Region  mesh.Region
 	Release string
 	DataDir string
+	Zone    string // dns.zone
 	// Renews is true if the node gets a certificate by itself, from an issuer or with a join token.
 	Renews bool
 	// Seals is true if the node has projects.seal_key.
@@ -40,6 +41,8 @@ type Node struct {
 	SealKey, OldSealKey string
 	// SharedKey is that of the shared configuration, if the node has one.
 	SharedKey string
+	// SharesBackupKey is true if backup.storage.key is in the shared configuration.
+	SharesBackupKey bool
 
 	Postgres     string         // calls.database
 	DatabaseNode mesh.NodeID    // calls.database_node
@@ -126,7 +129,7 @@ func ignoreMissing(err error) error {
 func (n *Node) keeps(how treatment) bool { return how == secret || how == identity && !n.Renews }
 
 // writeData writes the data folder, with the recordings in it.
-func (n *Node) writeData(ctx context.Context, w *writer, m *Manifest, withoutRecordings bool) error {
+func (n *Node) writeData(ctx context.Context, w *writer, m *Manifest, x extent) error {
 	info := NodeInfo{
 		ID: n.ID, Region: n.Region, Release: n.Release, DataFormat: dataFormat, RecordingsFormat: recordingsFormat,
 		Keeper: n.chosenKeeper(), Encrypted: n.Storage.Key != "",
@@ -140,14 +143,18 @@ func (n *Node) writeData(ctx context.Context, w *writer, m *Manifest, withoutRec
 	var samples []string
 	expected := false // A recording that this node has completed has files.
 	strangers, err := n.walk(func(how treatment) bool { return how == copied }, func(name string, size int64, content io.Reader) error {
-		if strings.HasPrefix(name, listFolder+"/") {
+		if name == webhooksFile && x.Lean {
+			return nil
+		} else if strings.HasPrefix(name, listFolder+"/") {
 			text, err := io.ReadAll(content)
 			if err != nil {
 				return err
 			}
 			var listed struct{ Recording recording.Recording }
 			content, _ = bytes.NewReader(text), json.Unmarshal(text, &listed) // An entry that cannot be read is kept as it is.
-			if r := &listed.Recording; r.ID != "" && !r.Ended() {
+			if r := &listed.Recording; r.Regions != "" && x.Lean {
+				return nil
+			} else if r.ID != "" && !r.Ended() {
 				info.Running = append(info.Running, r.Folder()) // Its entry has the credentials of its outputs, and a node would go on with it.
 				return nil
 			} else if info.Recordings++; !expected && r.Node == n.ID && r.State == recording.Complete && !r.StartedAt.IsZero() {
@@ -179,7 +186,7 @@ func (n *Node) writeData(ctx context.Context, w *writer, m *Manifest, withoutRec
 		}
 		info.Storage = used.Location("")
 	}
-	if !withoutRecordings {
+	if !x.WithoutRecordings {
 		sample, err := firstStored(ctx, used, samples)
 		if err == nil && sample == "" && expected {
 			err = fmt.Errorf("%s has no file of %s: check that it is mounted, or delete the recordings that are gone", used.Location(""), some(samples))
@@ -190,7 +197,7 @@ func (n *Node) writeData(ctx context.Context, w *writer, m *Manifest, withoutRec
 			info.Sample = sample
 		}
 	}
-	if !withoutRecordings && own.Location("") != info.Storage {
+	if !x.WithoutRecordings && own.Location("") != info.Storage {
 		files, err := own.List(ctx, "")
 		if err != nil {
 			m.fail("the recordings of node "+string(n.ID), err)

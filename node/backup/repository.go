@@ -3,12 +3,15 @@ package backup
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/services/recording/storage"
@@ -21,6 +24,8 @@ const (
 	// An archive counts once its manifest lies beside it, which is written after the check.
 	completeExt   = ".json"
 	incompleteExt = ".incomplete.json"
+	// keyExt is that of the archive's key, encrypted with the one that the shared key gives.
+	keyExt = ".key"
 
 	keepIncomplete = 3
 )
@@ -29,6 +34,8 @@ const (
 type Repository struct {
 	store  *storage.Store   // has the key for new backups
 	stores []*storage.Store // one for each key, beginning with store
+	config storage.Config   // of store
+	escrow *storage.Store   // if set, stores the key beside each backup
 }
 
 // Stored is a checked backup in a Repository.
@@ -53,7 +60,18 @@ func OpenRepository(c storage.Config, secrets ...string) (*Repository, error) {
 		}
 		stores = append(stores, store)
 	}
-	return &Repository{stores[0], stores}, nil
+	c.Key = keys[0]
+	return &Repository{store: stores[0], stores: stores, config: c}, nil
+}
+
+// openFor opens the repository to which a node adds. A key in the shared configuration is lost with the mesh, and only
+// a backup has it then. So it is stored beside each, for those who have the key of that configuration.
+func openFor(n *Node, c storage.Config) (*Repository, error) {
+	r, err := OpenRepository(c, n.Secrets()...)
+	if err == nil && n.SharesBackupKey {
+		r.escrow = r.stores[1]
+	}
+	return r, err
 }
 
 // List returns the checked backups, the latest first.
@@ -77,6 +95,23 @@ func (r *Repository) list(ctx context.Context) (checked []Stored, unchecked []st
 		}
 	}
 	return checked, unchecked, err
+}
+
+// Latest returns the path of the latest complete backup in a directory, or else of the latest, and those of later ones.
+func Latest(ctx context.Context, dir string) (path string, later []string, _ error) {
+	r, err := OpenRepository(storage.Config{Folder: dir})
+	if err != nil {
+		return "", nil, err
+	}
+	list, err := r.List(ctx)
+	if err != nil || len(list) == 0 {
+		return "", nil, cmp.Or(err, errors.New("it has no scheduled backup with its .json file: name a file"))
+	}
+	i := max(0, slices.IndexFunc(list, func(b Stored) bool { return b.Complete }))
+	for _, b := range list[:i] {
+		later = append(later, b.Name)
+	}
+	return filepath.Join(dir, list[i].Name), later, nil
 }
 
 // Get writes an archive, decrypted, and checks it as Verify does.
@@ -112,6 +147,11 @@ func (r *Repository) add(ctx context.Context, name string, write func(io.Writer)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("the stored backup fails its check: %w", err), r.store.Remove(ctx, name))
 	}
+	if r.escrow != nil {
+		if err := r.escrow.Put(ctx, name+keyExt, strings.NewReader(r.config.Key)); err != nil {
+			return nil, err
+		}
+	}
 	ext := completeExt
 	if !m.Complete() {
 		ext = incompleteExt
@@ -133,11 +173,11 @@ func (r *Repository) prune(ctx context.Context, made string, keep int) error {
 		case b.Name > made:
 		case b.Complete:
 			if complete++; complete > keep {
-				old = append(old, b.Name+completeExt, b.Name)
+				old = append(old, b.Name+completeExt, b.Name+keyExt, b.Name)
 			}
 		default:
 			if incomplete++; complete > 0 || incomplete > keepIncomplete {
-				old = append(old, b.Name+incompleteExt, b.Name)
+				old = append(old, b.Name+incompleteExt, b.Name+keyExt, b.Name)
 			}
 		}
 	}

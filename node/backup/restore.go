@@ -14,6 +14,8 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/cluster/kv"
@@ -25,9 +27,14 @@ import (
 
 // Parts selects what Restore puts back.
 type Parts struct {
-	Data     bool // the node's data folder, with the SQLite file if the node keeps that
+	Data     bool // the node's data folder, with the SQLite file if the backup has that of this node
 	Database bool // the calls database
 	Storage  bool // the files in recording.storage
+	// AllNodes makes Data the database and the recordings of all nodes. It is implied if all parts are restored, and the
+	// backup does not have the node.
+	AllNodes bool
+	// Pinned adds the pinned rooms and recordings of all nodes to a data folder in their regions, which may be used.
+	Pinned bool
 }
 
 // Restored is the outcome of Restore.
@@ -42,7 +49,10 @@ type restore struct {
 	archive io.ReaderAt
 	node    *Node
 
-	info     *NodeInfo // nil unless the data folder is restored
+	info     *NodeInfo // whose files the data folder gets; nil unless that is restored
+	allNodes bool
+	heir     *inheritance // nil unless the node gets the recordings of all nodes
+	revived  revival
 	rooms    []Room
 	pins     []string // of the rooms that this node may not open
 	database bool
@@ -60,19 +70,24 @@ func Restore(ctx context.Context, archive io.ReaderAt, n *Node, parts Parts) (*R
 	if err := r.write(ctx); err != nil {
 		return nil, err
 	}
+	r.sayRevived()
 	return &r.Restored, nil
 }
 
-// SharedConfig returns a node's copy of the shared configuration in an archive, still encrypted, or nil.
-func SharedConfig(ctx context.Context, archive io.ReaderAt, n *Node) (sealed []byte, err error) {
-	r := &restore{archive: archive, node: n}
-	_, err = r.each(ctx, func(e entry, content io.Reader) (err error) {
-		if e.section == inData && e.node == n.ID && e.name == sharedconfig.FileName {
-			sealed, err = io.ReadAll(io.LimitReader(content, 2*sharedconfig.MaxBytes))
+// SharedConfig checks an archive, and returns the shared configuration that a restore gives a node, still encrypted,
+// or nil.
+func SharedConfig(ctx context.Context, archive io.ReaderAt, n *Node) (sealed []byte, _ *Manifest, _ error) {
+	r, copies := &restore{archive: archive, node: n}, map[mesh.NodeID][]byte{}
+	m, err := r.each(ctx, func(e entry, content io.Reader) (err error) {
+		if e.section == inData && e.name == sharedconfig.FileName {
+			copies[e.node], err = io.ReadAll(io.LimitReader(content, 2*sharedconfig.MaxBytes))
 		}
 		return err
 	})
-	return sealed, err
+	if err != nil || m.standIn(n.ID) == nil {
+		return nil, m, err
+	}
+	return copies[m.standIn(n.ID).ID], m, nil
 }
 
 func (r *restore) say(format string, args ...any) {
@@ -99,26 +114,39 @@ func (r contextReader) Read(p []byte) (int, error) {
 func (r *restore) check(ctx context.Context, parts Parts) (err error) {
 	var rooms bytes.Buffer
 	stored := map[mesh.NodeID]map[string]int64{} // the sizes of the files in each storage
-	sizes := map[section]int64{}                 // of this node's files, and of the dump
+	sizes := map[entry]int64{}                   // of each section of each node
+	heir := &inheritance{entries: map[string]*listed{}}
 	r.Manifest, err = r.each(ctx, func(e entry, content io.Reader) (err error) {
-		if e.node == r.node.ID || e.section == inCalls {
-			sizes[e.section] += e.size
-		}
+		sizes[entry{section: e.section, node: e.node}] += e.size
 		switch {
-		case e.section == inRooms && parts.Data:
+		case e.section == inRooms && (parts.Data || parts.Pinned):
 			_, err = rooms.ReadFrom(content)
 		case e.section == inStorage && parts.Storage:
 			if stored[e.node] == nil {
 				stored[e.node] = map[string]int64{}
 			}
 			stored[e.node][e.name] = e.size
+		case parts.Data || parts.Pinned:
+			err = heir.note(e, content)
 		}
 		return err
 	})
-	if err == nil && parts.Data {
-		if err = r.checkData(); err == nil {
-			r.rooms, r.pins, err = roomsFor(r.node.Region, &rooms)
-		}
+	if err != nil {
+		return err
+	}
+	whole := parts.Database && parts.Storage
+	r.allNodes = parts.Data && (parts.AllNodes || whole && r.Manifest.node(r.node.ID) == nil)
+	if r.allNodes || parts.Pinned {
+		r.heir = heir
+		heir.choose(r.node.Region, !parts.Data)
+	}
+	if parts.Data {
+		err = r.checkData()
+	} else if parts.Pinned && r.node.Running() {
+		err = r.errRunning()
+	}
+	if err == nil && (parts.Data || parts.Pinned) {
+		r.rooms, r.pins, err = roomsFor(r.node.Region, &rooms)
 	}
 	if err == nil {
 		err = r.checkDatabase(parts)
@@ -135,23 +163,32 @@ func (r *restore) check(ctx context.Context, parts Parts) (err error) {
 	return err
 }
 
+func (r *restore) errRunning() error {
+	return fmt.Errorf("a node is running with %s: stop it first", r.node.DataDir)
+}
+
 // resumes reports whether an earlier restore of the data folder was interrupted.
 func (r *restore) resumes() bool { return CheckFinished(r.node.DataDir) != nil }
 
 // checkDisk refuses a data folder that cannot take what goes there. It takes the size of the dump for that of the SQLite file.
-func (r *restore) checkDisk(sizes map[section]int64) error {
+func (r *restore) checkDisk(sizes map[entry]int64) error {
 	n, sqlite := r.node, r.database && r.node.Postgres == ""
 	var data, recorded int64
 	if sqlite {
 		if err := disk.CheckLinks(n.Database().File, n.DataDir); err != nil {
 			return err
 		}
-		data = sizes[inCalls]
+		data = sizes[entry{section: inCalls}]
 	}
 	if r.info != nil {
-		data, recorded = data+sizes[inData]+sizes[inKeys], sizes[inRecordings]
+		size := func(s section) int64 { return sizes[entry{section: s, node: r.info.ID}] }
+		data, recorded = data+size(inData)+size(inKeys), size(inRecordings)
 	}
-	if r.info == nil && !sqlite || r.resumes() { // The files of an interrupted restore give their space back.
+	if r.heir != nil {
+		recorded = r.heir.bytes
+	}
+	// The files of an interrupted restore give their space back.
+	if r.info == nil && r.heir == nil && !sqlite || r.resumes() {
 		return nil
 	}
 	// The folder of the recordings is on the same disk, unless it is a mount.
@@ -160,20 +197,25 @@ func (r *restore) checkDisk(sizes map[section]int64) error {
 
 func (r *restore) checkData() error {
 	n := r.node
-	if r.info = r.Manifest.node(n.ID); r.info == nil {
+	if r.info = r.Manifest.standIn(n.ID); r.info == nil {
+		return errors.New("the backup has no node: use another one, or add --only database")
+	} else if r.info.ID != n.ID && !r.allNodes {
 		var ids []string
 		for _, other := range r.Manifest.Nodes {
 			ids = append(ids, string(other.ID))
 		}
-		return fmt.Errorf("the backup has no node %s: set node.id to one of %s. A further node needs no restore", n.ID, some(ids))
+		return fmt.Errorf("the backup has no node %s: set node.id to one of %s, or add --all-nodes if all of them are "+
+			"lost. A further node needs no restore", n.ID, some(ids))
 	}
 	switch {
 	case n.Running():
-		return fmt.Errorf("a node is running with %s: stop it first", n.DataDir)
+		return r.errRunning()
 	case r.info.Recordings > 0 && r.info.Storage == "" && n.shares():
-		return fmt.Errorf("node %s kept its recordings in its data folder, where it would not find them: leave recording.storage out", n.ID)
+		return fmt.Errorf("node %s kept its recordings in its data folder, where it would not find them: "+
+			"leave recording.storage out", r.info.ID)
 	case r.info.Recordings > 0 && r.info.Storage != "" && !n.shares():
-		return fmt.Errorf("node %s kept its recordings in %s: set recording.storage to a folder or a bucket", n.ID, r.info.Storage)
+		return fmt.Errorf("node %s kept its recordings in %s: set recording.storage to a folder or a bucket",
+			r.info.ID, r.info.Storage)
 	case r.info.Recordings > 0 && r.info.Encrypted && n.Storage.Key == "":
 		return errors.New("the recordings are encrypted: set recording.storage.key as it was")
 	case r.resumes():
@@ -190,7 +232,8 @@ func (r *restore) replaced() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(dataFolder)), func(name string) bool {
 		how := dataFolder[name]
 		isStorage := how == recordings && r.node.shares() && filepath.Clean(r.node.Storage.Folder) == r.node.path(name)
-		return how == parent || isStorage || how.private() && (!r.info.Machine || !slices.Contains(r.info.Keys, name))
+		return how == parent || how == untouched || isStorage ||
+			how.private() && (!r.info.Machine || r.info.ID != r.node.ID || !slices.Contains(r.info.Keys, name))
 	})
 }
 
@@ -204,25 +247,20 @@ func (r *restore) checkDatabase(parts Parts) error {
 	case n.Postgres != "":
 		r.database = true
 		return nil
-	}
-	keeper := n.DatabaseNode
-	if alone {
-		keeper = cmp.Or(keeper, n.chosenKeeper())
-	}
-	for _, other := range r.Manifest.Nodes {
-		keeper = cmp.Or(keeper, other.Keeper)
-	}
-	switch {
-	case keeper == "":
-		return errors.New("no node is named for the calls database: set calls.database_node on all nodes to the one that is to keep the SQLite file, or set calls.database")
-	case keeper != n.ID && alone:
-		return fmt.Errorf("node %s keeps the calls database: run this there, or first set calls.database_node to %s on all nodes", keeper, n.ID)
-	case keeper != n.ID:
-		r.say("the calls database is not restored here, but with node %s", keeper)
 	case n.Running():
-		return fmt.Errorf("a node is running with %s: stop it first", n.DataDir)
-	default:
-		r.database = true
+		return r.errRunning()
+	}
+	// Of nodes that are restored one by one, one gets the file, and the others get their copies from it.
+	first := r.Manifest.Database.Node
+	if r.Manifest.node(n.DatabaseNode) != nil {
+		first = n.DatabaseNode
+	}
+	if r.allNodes && n.DatabaseNode != "" && n.DatabaseNode != n.ID {
+		r.say("warning: calls.database_node names %s: remove that key, or name %s", n.DatabaseNode, n.ID)
+	}
+	r.database = alone || r.allNodes || first == n.ID || parts.Database && r.Manifest.node(first) == nil
+	if !r.database && first != "" {
+		r.say("the calls database is restored with node %s. If that is gone, restore with --all-nodes", first)
 	}
 	return nil
 }
@@ -249,7 +287,7 @@ func (r *restore) write(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if r.info == nil && r.storage == nil {
+	if r.info == nil && r.storage == nil && r.heir == nil {
 		return nil
 	}
 	if err := r.storage.begin(ctx); err != nil {
@@ -258,10 +296,15 @@ func (r *restore) write(ctx context.Context) (err error) {
 	if err := r.writeFiles(ctx); err != nil {
 		return fmt.Errorf("%w\nthe restore has not ended: run it again", err)
 	}
-	if err := r.storage.end(ctx, r); err != nil || r.info == nil {
+	switch err := r.storage.end(ctx, r); {
+	case err != nil:
 		return err
+	case r.info != nil:
+		return r.endData()
+	case r.heir != nil:
+		return r.endPinned()
 	}
-	return r.endData()
+	return nil
 }
 
 // errEnough ends the reading of an archive.
@@ -270,6 +313,8 @@ var errEnough = errors.New("enough")
 func (r *restore) loadDatabase(ctx context.Context) error {
 	summary, err := sqldb.Load(ctx, r.node.Database(), func(w io.Writer) error {
 		begun := false
+		r.revived = revival{}
+		w = &rowEditor{to: w, edit: r.revived.editRow}
 		_, err := r.each(ctx, func(e entry, content io.Reader) (err error) {
 			if e.section == inCalls {
 				begun = true
@@ -297,7 +342,6 @@ func (r *restore) loadDatabase(ctx context.Context) error {
 		return fmt.Errorf("the calls database is not restored: %w", err)
 	}
 	r.say("restored the calls database into %s: %d rows, read back and compared", where, summary.Total())
-	r.say("users' blocks are rolled back to the backup: blocks and erasures made since then must be repeated")
 	return nil
 }
 
@@ -316,7 +360,7 @@ func (r *restore) beginData() error {
 
 func (r *restore) writeFiles(ctx context.Context) error {
 	var root *os.Root
-	if r.info != nil {
+	if r.info != nil || r.heir != nil {
 		var err error
 		if root, err = os.OpenRoot(r.node.DataDir); err != nil {
 			return err
@@ -327,15 +371,37 @@ func (r *restore) writeFiles(ctx context.Context) error {
 		switch {
 		case e.section == inStorage && r.storage != nil && e.node == r.storage.info.Nodes[0]:
 			return r.storage.to.PutStored(ctx, e.name, content, e.size)
-		case root == nil || e.node != r.node.ID:
-		case e.section == inData, e.section == inKeys:
+		case r.heir != nil && e.section == inRecordings:
+			return r.inherit(root, e, content)
+		case r.info == nil || e.node != r.info.ID:
+		case r.allNodes && (isListed(e) || e.name == keeperFile):
+		case e.section == inData, e.section == inKeys && e.node == r.node.ID:
 			return writeFile(root, e.name, content)
 		case e.section == inRecordings:
 			return writeFile(root, recordingsFolder+"/"+e.name, content)
 		}
 		return nil
 	})
+	if err == nil && r.allNodes && r.database && r.node.Postgres == "" { // Else a node that joins might begin another.
+		err = writeFile(root, keeperFile, strings.NewReader(fmt.Sprintf(`{"node":%q}`, r.node.ID)))
+	}
+	if err == nil && r.heir != nil {
+		err = r.heir.writeList(root, r.node.ID)
+	}
 	return err
+}
+
+// inherit writes a file of any node's recordings, if it is chosen. It replaces none in a data folder that is used.
+func (r *restore) inherit(root *os.Root, e entry, content io.Reader) error {
+	name, chosen := r.heir.targets[e]
+	if name = recordingsFolder + "/" + name; !chosen || r.info == nil && hasFiles(r.node.path(name)) {
+		return nil
+	}
+	draft := name + disk.DraftExt
+	if err := writeFile(root, draft, content); err != nil {
+		return err
+	}
+	return root.Rename(draft, name)
 }
 
 func writeFile(root *os.Root, name string, content io.Reader) error {
@@ -350,10 +416,12 @@ func writeFile(root *os.Root, name string, content io.Reader) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-func (r *restore) endData() error {
+// endFiles leaves the rooms for the node's start, and gives the files to its user.
+func (r *restore) endFiles(restored time.Time) error {
 	n := r.node
-	if r.Manifest.Rooms > 0 || r.Manifest.Mesh != "" { // Also without rooms, the mesh notes which backup it is from.
-		text, err := json.Marshal(restoredRooms{r.Manifest.Mesh, r.Manifest.Created, r.rooms})
+	// Also without rooms, the mesh notes which backup it is from.
+	if r.Manifest.Rooms > 0 || r.Manifest.Mesh != "" || len(r.revived.operators) > 0 {
+		text, err := json.Marshal(restoredRooms{r.Manifest.Mesh, r.Manifest.Created, r.rooms, restored})
 		if err == nil {
 			err = disk.Replace(n.path(roomsFile), text, 0o600)
 		}
@@ -361,16 +429,44 @@ func (r *restore) endData() error {
 			return err
 		}
 	}
-	if err := disk.GiveToOwner(n.DataDir, n.DataDir); err != nil {
+	if r.heir != nil {
+		r.pins = slices.Compact(slices.Sorted(slices.Values(append(r.pins, r.heir.otherPins...))))
+	}
+	if r.heir != nil && len(r.heir.renamed) > 0 {
+		r.say("several nodes had recorded to the same path, so these have the node's name in front: %s",
+			some(r.heir.renamed))
+	}
+	return disk.GiveToOwner(n.DataDir, n.DataDir)
+}
+
+func (r *restore) endPinned() error {
+	r.say("added %d pinned recordings to %s: start the node, which opens the pinned rooms",
+		len(r.heir.entries), r.node.DataDir)
+	return r.endFiles(time.Time{})
+}
+
+func (r *restore) endData() error {
+	n := r.node
+	if r.allNodes {
+		r.say("restored the data of %d nodes into %s, with %d recordings and %d rooms",
+			len(r.Manifest.Nodes), n.DataDir, len(r.heir.entries), len(r.rooms))
+	} else {
+		r.say("restored the data folder of node %s into %s, with %d recordings and %d rooms",
+			n.ID, n.DataDir, r.info.Recordings, len(r.rooms))
+		r.sayOtherRecordings()
+	}
+	if err := r.endFiles(time.Now()); err != nil {
 		return err
 	}
-	r.say("restored the data folder of node %s into %s, with %d recordings and %d rooms", n.ID, n.DataDir, r.info.Recordings, len(r.rooms))
 	records, _ := kv.ReadCopy(n.DataDir) // The node reports a damaged one.
 	projects, opens := registry.Opens(&records, n.SealKey, n.OldSealKey)
 	if projects {
 		r.say("restored the node's copy of the projects, with their API keys, limits and settings")
 	}
-	if len(r.pins) > 0 {
+	if len(r.pins) > 0 && r.allNodes {
+		r.say("what is pinned to %s is not restored here: join a node there, stop it, and restore with --only pinned",
+			some(r.pins))
+	} else if len(r.pins) > 0 {
 		r.say("the rooms pinned to %s are not restored here, but with a node there, which may be an ephemeral one", some(r.pins))
 	}
 	if slices.Contains(r.info.Keys, "mesh-ca") && !hasFiles(n.path("mesh-ca")) {
@@ -383,4 +479,13 @@ func (r *restore) endData() error {
 		r.say("warning: the backup has ingresses, which are encrypted. Set projects.seal_key as it was, or the node refuses their stream keys")
 	}
 	return os.Remove(n.path(markerFile))
+}
+
+func (r *restore) sayOtherRecordings() {
+	for _, other := range r.Manifest.Nodes {
+		if other.ID != r.node.ID && other.Recordings > 0 {
+			r.say("the %d recordings of node %s are restored with that node. If it is gone, restore with --all-nodes",
+				other.Recordings, other.ID)
+		}
+	}
 }

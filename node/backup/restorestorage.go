@@ -25,8 +25,12 @@ type storageRestore struct {
 // in use, and would get back recordings that have been deleted.
 func (r *restore) checkStorage(ctx context.Context, parts Parts, stored map[mesh.NodeID]map[string]int64) error {
 	n, all := r.node, r.Manifest.Storages
+	user := n.ID
+	if r.info != nil {
+		user = r.info.ID
+	}
 	i := slices.IndexFunc(all, func(s StorageInfo) bool {
-		return len(s.Nodes) > 0 && (slices.Contains(s.Nodes, n.ID) || len(all) == 1 && !parts.Data)
+		return len(s.Nodes) > 0 && (slices.Contains(s.Nodes, user) || len(all) == 1 && !parts.Data)
 	})
 	switch {
 	case (i < 0 || !n.shares()) && parts.Data:

@@ -70,7 +70,7 @@ func (r Room) record() mesh.Room {
 }
 
 // writeRooms writes all rooms but those of calls, which end with their mesh.
-func (s *Service) writeRooms(ctx context.Context, w *writer, m *Manifest) error {
+func (s *Service) writeRooms(ctx context.Context, w *writer, m *Manifest, x extent) error {
 	rooms, unanswered, err := s.deps.Rooms(ctx)
 	if err != nil {
 		return err
@@ -84,6 +84,9 @@ func (s *Service) writeRooms(ctx context.Context, w *writer, m *Manifest) error 
 			if _, ofCall := call.OfRoom(r.Name.Local()); ofCall {
 				continue
 			}
+			if r.Regions != "" && x.Lean {
+				r.Metadata, r.Agents = "", ""
+			}
 			kept, err := roomOf(r)
 			if err == nil {
 				err = json.NewEncoder(out).Encode(kept)
@@ -91,7 +94,7 @@ func (s *Service) writeRooms(ctx context.Context, w *writer, m *Manifest) error 
 			if err != nil {
 				return err
 			}
-			if m.Rooms++; r.Regions != "" && unanswered[r.Name] {
+			if m.Rooms++; r.Regions != "" && unanswered[r.Name] && !x.Lean {
 				bare = append(bare, r.Name.LogValue().String())
 			}
 		}
@@ -108,6 +111,8 @@ type restoredRooms struct {
 	Mesh    string    `json:"mesh"`    // of which the backup was made; empty if that had no leader
 	Created time.Time `json:"created"` // identifies the backup; zero from release 0.3, which lists only the node's own rooms
 	Rooms   []Room    `json:"rooms"`
+	// Restored is when the data folder was restored. The mesh may have forgotten which operators were removed before.
+	Restored time.Time `json:"restored,omitzero"`
 }
 
 // progressKey names the record in Raft that has the progress.
@@ -175,11 +180,21 @@ func (s *Service) reopenRooms(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	endTokens := func() error {
+		if kept.Restored.IsZero() {
+			return nil
+		}
+		return s.deps.EndOperatorTokens(ctx, kept.Restored)
+	}
+	_ = endTokens() // It acts on this node at once, and is repeated with a quorum.
 	id := s.deps.Mesh()
 	for ; id == ""; id = s.deps.Mesh() {
 		if !wait.For(ctx, reopenRetry/10) {
 			return ctx.Err()
 		}
+	}
+	if err := retry(ctx, endTokens); err != nil {
+		return err
 	}
 	done, err := parseProgress(s.deps.Record(progressKey))
 	if err != nil {

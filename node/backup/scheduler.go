@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -17,10 +19,13 @@ import (
 )
 
 const (
+	// Nodes with a storage and those without have a record each, so that the latter never take a turn of the former.
 	scheduleRecord = "backup/schedule"
-	pollInterval   = 10 * time.Second
-	recordTimeout  = 30 * time.Second
-	maxDuration    = 48 * time.Hour
+	onNodesRecord  = "backup/nodes"
+
+	pollInterval  = 10 * time.Second
+	recordTimeout = 30 * time.Second
+	maxDuration   = 48 * time.Hour
 )
 
 var errNotDue = errors.New("the backup is not due, or another node makes it")
@@ -33,6 +38,7 @@ type scheduleState struct {
 	Problem   string      `json:"problem,omitempty"`  // why
 	Succeeded time.Time   `json:"succeeded,omitzero"` // when the latest complete backup began
 	Since     time.Time   `json:"since"`              // of the first attempt
+	Latest    string      `json:"latest,omitempty"`   // name of the latest backup, complete or not
 }
 
 func parseScheduleState(data string) (p scheduleState) {
@@ -43,10 +49,21 @@ func parseScheduleState(data string) (p scheduleState) {
 // Scheduler makes the backups of a Schedule. Each node has one, and a lease in Raft lets one of them work at a time. The node of the last
 // backup goes first, so that backups in a local directory stay together; after a failure the others do.
 type Scheduler struct {
-	service   *Service
-	schedule  Schedule
-	ephemeral bool
-	started   time.Time
+	service  *Service
+	schedule Schedule
+	started  time.Time
+	repo     *Repository // nil unless this node takes part
+
+	fetched    string                 // the latest backup on the nodes that this one has
+	fetchAfter time.Time              // after a failure
+	unfetched  atomic.Pointer[string] // why it lacks a later one
+}
+
+// Status describes the scheduled backups of a mesh.
+type Status struct {
+	Scheduled bool
+	OnNodes   bool      // no storage is named, so they are only on the fixed nodes
+	Succeeded time.Time // when the latest complete one began
 }
 
 // NewScheduler registers the metrics. An ephemeral node makes no backups, because it may end in the middle of one.
@@ -55,15 +72,54 @@ func NewScheduler(service *Service, schedule Schedule, ephemeral bool, reg prome
 	if schedule.Enabled() && !ephemeral && len(keysOf(schedule.Storage.Key, service.node.Secrets())) == 0 {
 		return nil, errNoKey
 	}
-	s := &Scheduler{service, schedule, ephemeral, time.Now()}
+	s := &Scheduler{service: service, schedule: schedule, started: time.Now()}
+	if schedule.Enabled() && schedule.Every > 0 && !ephemeral {
+		var err error
+		if s.repo, err = openFor(&service.node, schedule.Storage); err != nil {
+			return nil, fmt.Errorf("backup.storage: %w", err)
+		} else if schedule.OnNodes {
+			service.onNodes = s.repo
+		}
+	}
 	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "meridian_backup_last_success_timestamp_seconds", Help: "When the mesh began its latest complete scheduled backup; 0 if there is none.",
-	}, func() float64 { return float64(max(0, s.state().Succeeded.Unix())) }))
+	}, func() float64 { return float64(max(0, s.Status().Succeeded.Unix())) }))
 	return s, nil
 }
 
-func (s *Scheduler) state() scheduleState {
-	return parseScheduleState(s.service.deps.Record(scheduleRecord))
+func (s *Scheduler) state(record string) scheduleState {
+	return parseScheduleState(s.service.deps.Record(record))
+}
+
+// record returns the record of the schedule that the mesh follows as far as this node knows, or "" for none. Backups on
+// the nodes give way to those that any node makes into a storage.
+func (s *Scheduler) record() string {
+	own, p := s.schedule.Enabled() && s.schedule.Every > 0, s.state(scheduleRecord)
+	every := max(s.schedule.Every, DefaultSchedule().Every)
+	switch {
+	case own && !s.schedule.OnNodes, time.Since(latest(p.Succeeded, p.Failed, p.Lease)) < 2*every:
+		return scheduleRecord
+	case own:
+		return onNodesRecord
+	}
+	return ""
+}
+
+// ownRecord is that of this node's schedule.
+func (s *Scheduler) ownRecord() string {
+	if s.schedule.OnNodes {
+		return onNodesRecord
+	}
+	return scheduleRecord
+}
+
+// Status returns what this node knows of the mesh's scheduled backups.
+func (s *Scheduler) Status() Status {
+	record := s.record()
+	if record == "" {
+		return Status{}
+	}
+	return Status{Scheduled: true, OnNodes: record == onNodesRecord, Succeeded: s.state(record).Succeeded}
 }
 
 // grace is the length of a lease, a node's head start, and the time that a mesh gets to form after a start.
@@ -71,20 +127,25 @@ func (s *Scheduler) grace() time.Duration { return min(s.schedule.Every/2, 5*tim
 
 // Warning describes a failed attempt, or urgently the lack of a complete backup for two intervals. It is empty otherwise.
 func (s *Scheduler) Warning(now time.Time) (text string, urgent bool) {
-	if !s.schedule.Enabled() {
+	if !s.schedule.Enabled() || s.schedule.Every == 0 || s.record() != s.ownRecord() {
 		return "", false
 	}
-	p := s.state()
+	p := s.state(s.ownRecord())
 	since := latest(p.Succeeded, p.Since)
 	if since.IsZero() {
 		since = s.started
 	}
-	text = p.Problem
+	if text = p.Problem; text == "" {
+		text = *cmp.Or(s.unfetched.Load(), new(""))
+	}
 	if now.Sub(since) <= 2*s.schedule.Every {
 		return text, false
 	}
 	if text == "" {
 		text = "it needs a quorum, and a node with backup.storage that is not ephemeral"
+		if s.schedule.OnNodes {
+			text = "it needs a quorum, a node that is not ephemeral, and no node of release 0.4"
+		}
 	}
 	return fmt.Sprintf("no complete backup since %s UTC: %s", since.UTC().Format(time.DateTime), text), true
 }
@@ -93,12 +154,20 @@ func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Ti
 
 // Run makes backups until ctx ends, and returns nil.
 func (s *Scheduler) Run(ctx context.Context) error {
-	if !s.schedule.Enabled() || s.ephemeral {
-		<-ctx.Done()
-	}
 	for wait.For(ctx, pollInterval) {
-		if s.service.deps.Mesh() != "" && s.update(ctx, s.acquire) == nil {
+		takesPart := s.repo != nil && s.record() == s.ownRecord()
+		if !takesPart || !s.schedule.OnNodes {
+			s.dropLeftovers()
+		}
+		if !takesPart || s.service.deps.Mesh() == "" || s.schedule.OnNodes && !(s.mayKeep() && s.allKnowLean()) {
+			continue
+		}
+		// The local view comes first, since an update asks the leader.
+		if p := s.state(s.ownRecord()); s.acquire(&p) && s.update(ctx, s.acquire) == nil {
 			s.attempt(ctx)
+		}
+		if s.schedule.OnNodes {
+			s.fetchLatest(ctx)
 		}
 	}
 	return nil
@@ -126,7 +195,7 @@ func (s *Scheduler) acquire(p *scheduleState) bool {
 func (s *Scheduler) update(ctx context.Context, change func(*scheduleState) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
-	return s.service.deps.UpdateRecord(ctx, scheduleRecord, func(data string) (string, error) {
+	return s.service.deps.UpdateRecord(ctx, s.ownRecord(), func(data string) (string, error) {
 		p := parseScheduleState(data)
 		if !change(&p) {
 			return "", errNotDue
@@ -153,7 +222,12 @@ func (s *Scheduler) attempt(ctx context.Context) {
 			}
 		}
 	})
-	complete, err := s.store(leased, began.UTC().Format(nameLayout))
+	name := began.UTC().Format(nameLayout)
+	x := extent{WithoutRecordings: s.schedule.WithoutRecordings || s.schedule.OnNodes, Lean: s.schedule.OnNodes}
+	m, err := s.store(leased, name, func(w io.Writer) error { return s.service.write(leased, w, x) })
+	if err == nil {
+		err = m.firstFailure()
+	}
 	cancel()
 	renewing.Wait()
 	if ctx.Err() != nil {
@@ -164,7 +238,10 @@ func (s *Scheduler) attempt(ctx context.Context) {
 	}
 	_ = s.update(ctx, func(p *scheduleState) bool { // Without the result, the backup is repeated when the lease ends.
 		p.Lease, p.Failed, p.Problem = time.Time{}, time.Now(), ""
-		if complete {
+		if m != nil {
+			p.Latest = name
+		}
+		if m != nil && m.Complete() {
 			p.Succeeded, p.Failed = began, time.Time{}
 		}
 		if err != nil {
@@ -174,23 +251,24 @@ func (s *Scheduler) attempt(ctx context.Context) {
 	})
 }
 
-func (s *Scheduler) store(ctx context.Context, name string) (complete bool, _ error) {
-	repo, err := OpenRepository(s.schedule.Storage, s.service.node.Secrets()...)
-	if err != nil {
-		return false, err
-	}
-	m, err := repo.add(ctx, name, func(w io.Writer) error { return s.service.Write(ctx, w, s.schedule.WithoutRecordings) })
-	if err != nil {
-		return false, err
-	}
-	s.service.log.Info("scheduled backup stored", "file", repo.store.Location(name), "complete", m.Complete())
-	if err := repo.prune(ctx, name, s.schedule.Keep); err != nil {
-		return m.Complete(), fmt.Errorf("it is stored, but old ones were not deleted: %w", err)
-	}
-	for _, o := range m.LeftOut {
-		if o.Failed {
-			return false, fmt.Errorf("it lacks %s: %s", o.What, o.Why)
+// store adds an archive to the repository, and deletes old ones. It returns the manifest if the archive is stored.
+func (s *Scheduler) store(ctx context.Context, name string, write func(io.Writer) error) (*Manifest, error) {
+	m, err := s.repo.add(ctx, name, func(w io.Writer) error {
+		if s.schedule.OnNodes {
+			w = Sparing(w, s.schedule.Storage.Folder)
 		}
+		return write(w)
+	})
+	if err != nil {
+		return nil, err
 	}
-	return true, nil
+	s.service.log.Info("scheduled backup stored", "file", s.repo.store.Location(name), "complete", m.Complete())
+	keep := s.schedule.Keep
+	if s.schedule.OnNodes {
+		keep = s.affordable(name)
+	}
+	if err := s.repo.prune(ctx, name, keep); err != nil {
+		return m, fmt.Errorf("it is stored, but old ones were not deleted: %w", err)
+	}
+	return m, nil
 }

@@ -37,6 +37,10 @@ type Deps struct {
 	Absent func() map[mesh.NodeID]time.Time
 	// Mesh returns the ID of the ownership group, or "" while that has no leader or this node has not caught up.
 	Mesh func() string
+	// CA returns the fingerprint of the mesh's CA.
+	CA func() string
+	// EndOperatorTokens makes the mesh refuse the access tokens of operators from before a time.
+	EndOperatorTokens func(ctx context.Context, before time.Time) error
 	// Founded returns when a group began with no rooms. That is the zero time for one that continues another.
 	Founded func(mesh string) time.Time
 	// Record returns the data of a record in Raft, and UpdateRecord changes it atomically.
@@ -53,32 +57,47 @@ type Service struct {
 	node Node
 	deps Deps
 	log  *slog.Logger
-	part *cluster.StreamMethod[request, []byte]
+
+	part, stored *cluster.StreamMethod[request, []byte]
+	onNodes      *Repository // in the data directory, or nil; set by NewScheduler
+}
+
+// extent says what a backup leaves out.
+type extent struct {
+	WithoutRecordings bool `json:",omitempty"` // their files
+	Lean              bool `json:",omitempty"` // what a backup on the nodes must not have
 }
 
 // request asks a node for an archive with one section.
 type request struct {
-	Section           section    // inCalls, inStorage, or inData with inRecordings
-	WithoutRecordings bool       `json:",omitempty"`
-	Others            []NodeInfo `json:",omitempty"` // that have the same location of their storage
-	Running           []string   `json:",omitempty"` // recordings of the whole mesh
+	extent
+	Section section    // inCalls, inStorage, or inData with inRecordings
+	Others  []NodeInfo `json:",omitempty"` // that have the same location of their storage
+	Running []string   `json:",omitempty"` // recordings of the whole mesh
+	Name    string     `json:",omitempty"` // of a stored backup, in place of all else
 }
 
 // New returns a Service, which answers other nodes as soon as the network runs.
 func New(n Node, deps Deps, log *slog.Logger) *Service {
 	s := &Service{node: n, deps: deps, log: log}
-	s.part = cluster.NewStreamMethod(deps.Cluster.Service("backup", limits), "part", s.serve)
+	service := deps.Cluster.Service("backup", limits)
+	s.part = cluster.NewStreamMethod(service, "part", s.serve)
+	s.stored = cluster.NewStreamMethod(service, "stored", s.serveStored)
 	return s
 }
 
 // Write writes an archive of the whole mesh. A part that cannot be begun is named in the manifest. One that breaks off is an error.
 func (s *Service) Write(ctx context.Context, to io.Writer, withoutRecordings bool) error {
+	return s.write(ctx, to, extent{WithoutRecordings: withoutRecordings})
+}
+
+func (s *Service) write(ctx context.Context, to io.Writer, x extent) error {
 	w, err := newWriter(to, newHeader(s.node.Release))
 	if err != nil {
 		return err
 	}
 	await(ctx, func() bool { return s.deps.Mesh() != "" })
-	m := &Manifest{Mesh: s.deps.Mesh()}
+	m := &Manifest{Mesh: s.deps.Mesh(), By: s.node.ID, Zone: s.node.Zone, CA: s.deps.CA()}
 	gather := func(what string, node mesh.NodeID, q *request) error {
 		return w.try(m, what, func() error { return s.gather(ctx, w, m, node, q) })
 	}
@@ -86,27 +105,30 @@ func (s *Service) Write(ctx context.Context, to io.Writer, withoutRecordings boo
 	if s.deps.Database.IsPostgres() {
 		host = s.node.ID
 	}
-	if host != "" {
-		err = gather("the calls database", host, &request{Section: inCalls})
-	} else {
+	switch {
+	case x.Lean && s.deps.Database.IsPostgres():
+		m.leaveOut("the rows in PostgreSQL", leanReason)
+	case host != "":
+		err = gather("the calls database", host, &request{Section: inCalls, extent: x})
+	default:
 		s.node.noteUnplaced(m)
 	}
 	if unstored > 0 {
 		m.leaveOut(fmt.Sprintf("%d calls that have ended", unstored), "the database had not got them yet")
 	}
 	if err == nil {
-		err = w.try(m, "the rooms", func() error { return s.writeRooms(ctx, w, m) })
+		err = w.try(m, "the rooms", func() error { return s.writeRooms(ctx, w, m, x) })
 	}
 	for _, node := range s.deps.Cluster.MemberIDs() {
 		if err == nil {
-			err = gather("node "+string(node), node, &request{Section: inData, WithoutRecordings: withoutRecordings})
+			err = gather("node "+string(node), node, &request{Section: inData, extent: x})
 		}
 	}
 	s.noteAbsent(m)
 	var running []string
 	var unread []NodeInfo
 	for _, n := range m.Nodes {
-		if running = append(running, n.Running...); n.Storage != "" && !withoutRecordings {
+		if running = append(running, n.Running...); n.Storage != "" && !x.WithoutRecordings {
 			unread = append(unread, NodeInfo{ID: n.ID, Storage: n.Storage, Sample: n.Sample})
 		}
 	}
@@ -126,7 +148,7 @@ func (s *Service) Write(ctx context.Context, to io.Writer, withoutRecordings boo
 	if err != nil {
 		return err
 	}
-	m.noteSwitch(withoutRecordings)
+	m.noteExtent(x)
 	return w.finish(m)
 }
 
@@ -151,8 +173,10 @@ func (w *writer) try(m *Manifest, what string, write func() error) error {
 	return nil
 }
 
-func (m *Manifest) noteSwitch(withoutRecordings bool) {
-	if withoutRecordings {
+func (m *Manifest) noteExtent(x extent) {
+	if x.Lean {
+		m.leaveOut("the files of recordings, timelines, queued webhooks, and the content of pinned rooms", leanReason)
+	} else if x.WithoutRecordings {
 		m.leaveOut("the files of all recordings", "--without-recordings was given")
 	}
 }
@@ -206,9 +230,13 @@ func (s *Service) gather(ctx context.Context, w *writer, m *Manifest, node mesh.
 func (s *Service) writePart(ctx context.Context, w *writer, m *Manifest, q *request) error {
 	switch q.Section {
 	case inCalls:
-		return s.node.writeDatabase(w, m, func(out io.Writer) (sqldb.Summary, error) { return s.deps.Database.Dump(ctx, out) })
+		dump := func(out io.Writer) (sqldb.Summary, error) { return s.deps.Database.Dump(ctx, out) }
+		if q.Lean {
+			dump = dumpLean(dump)
+		}
+		return s.node.writeDatabase(w, m, dump)
 	case inData:
-		return s.node.writeData(ctx, w, m, q.WithoutRecordings)
+		return s.node.writeData(ctx, w, m, q.extent)
 	case inStorage:
 		return s.node.writeStorage(ctx, w, m, q.Others, q.Running)
 	}

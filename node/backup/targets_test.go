@@ -29,7 +29,7 @@ func gathered(t *testing.T, nodes ...*Node) []byte {
 	require.NoError(t, err)
 	m := new(Manifest)
 	for _, n := range nodes {
-		require.NoError(t, n.writeData(t.Context(), w, m, false))
+		require.NoError(t, n.writeData(t.Context(), w, m, extent{}))
 		if n.shares() {
 			require.NoError(t, n.writeStorage(t.Context(), w, m, nil, nil))
 		}
@@ -159,7 +159,7 @@ func TestPinnedRoomOfASilentOwnerIsMissing(t *testing.T) {
 	w, err := newWriter(io.Discard, newHeader("dev"))
 	require.NoError(t, err)
 	m := &Manifest{Mesh: "mesh"}
-	require.NoError(t, s.writeRooms(t.Context(), w, m))
+	require.NoError(t, s.writeRooms(t.Context(), w, m, extent{}))
 	require.Equal(t, []Omission{{"the metadata and agents of the pinned rooms silent", "their owners do not answer", true}}, m.LeftOut)
 }
 

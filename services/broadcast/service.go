@@ -11,6 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
+	"github.com/meridian-sfu/meridian/tenant/account"
 )
 
 const askTimeout = 4 * time.Second
@@ -60,6 +61,8 @@ type Deps struct {
 	Homes func(mesh.RoomName) []mesh.NodeID
 	// Removed reports whether the maker of a link is known to have been removed from its room.
 	Removed func(context.Context, mesh.RoomName, *Maker) bool
+	// Withdrawn keeps a link withdrawn when the database is restored. It may be nil.
+	Withdrawn account.Revocations
 }
 
 // Service is this node's part in the broadcasts of all projects. It is safe for concurrent use. Its errors are *httpapi.Error.
@@ -81,7 +84,10 @@ type Service struct {
 
 // New adds the service to the cluster. Call it before the network runs.
 func New(deps Deps, log *slog.Logger) *Service {
-	s := &Service{deps: deps, log: log, store: newStore(deps.Database), cached: map[string]*entry{}, stations: map[string]*station{}}
+	s := &Service{
+		deps: deps, log: log, store: newStore(deps.Database, deps.Withdrawn),
+		cached: map[string]*entry{}, stations: map[string]*station{},
+	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	service := deps.Cluster.Service("broadcasts", cluster.Limits{RequestBytes: 64 << 10, AnswerBytes: 64 << 10, Parallel: 4096})
 	s.asks = cluster.NewMethod(service, "ask", askTimeout, s.answer)

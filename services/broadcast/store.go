@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/tenant/account"
 )
 
 // query changes at most one link, and then reads the link with the ID, or else the working links of the room. It may be repeated.
@@ -31,12 +33,13 @@ type found struct {
 
 // store keeps links in the mesh's database. Those of a deleted project go with its other rows, in services/calls/store.
 type store struct {
-	db     *db.DB
-	router *db.Router[query, found]
+	db        *db.DB
+	router    *db.Router[query, found]
+	withdrawn account.Revocations // may be nil
 }
 
-func newStore(d *db.DB) *store {
-	s := &store{db: d}
+func newStore(d *db.DB, withdrawn account.Revocations) *store {
+	s := &store{db: d, withdrawn: withdrawn}
 	s.router = db.NewRouter(d, "broadcasts.links", s.serve)
 	return s
 }
@@ -55,7 +58,22 @@ func (s *store) do(ctx context.Context, q query) ([]*Link, error) {
 	if out.Unconfirmed {
 		err = db.ErrUnconfirmed
 	}
-	return out.Links, err
+	return s.keepWithdrawn(ctx, &q, out.Links), err
+}
+
+// keepWithdrawn revokes a link that a query has withdrawn, and ends those that a restore has brought back since.
+func (s *store) keepWithdrawn(ctx context.Context, q *query, links []*Link) []*Link {
+	return slices.DeleteFunc(links, func(l *Link) bool {
+		switch {
+		case s.withdrawn == nil:
+		case s.withdrawn.Revoked(l.Room.Project(), l.ID):
+			l.ExpiresAt = sqldb.TimeOf(1)
+			return q.ID == ""
+		case q.Withdraw && l.Room == q.Room:
+			_ = s.withdrawn.Revoke(ctx, l.Room.Project(), l.ID) // The nodes that were reached commit it later.
+		}
+		return false
+	})
 }
 
 func (s *store) serve(ctx context.Context, q *query) (*found, error) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
+	"github.com/meridian-sfu/meridian/services/calls/store"
 )
 
 // A user may send this many requests at once, and again after the period: 30 a second.
@@ -21,6 +22,7 @@ type rateLimits struct {
 	*scope
 
 	rings, requests, searches *ratelimit.Keyed[string] // by user
+	withdrawals               *ratelimit.Keyed[string] // by user
 	refusals                  *ratelimit.Keyed[string] // by call and identity
 	links                     *linkLimits
 }
@@ -30,12 +32,13 @@ func newRateLimits(sc *scope) *rateLimits {
 		return ratelimit.NewKeyed[string](ratelimit.Per(n, period), maxPeoplePerNode)
 	}
 	return &rateLimits{
-		scope:    sc,
-		rings:    byUser(sc.cfg.RingsPerMinute, time.Minute),
-		requests: byUser(requestBurst, requestPeriod),
-		searches: byUser(searchBurst, searchPeriod),
-		refusals: ratelimit.NewKeyed[string](ratelimit.Per(3, 3*time.Second), maxCalls),
-		links:    newLinkLimits(),
+		scope:       sc,
+		rings:       byUser(sc.cfg.RingsPerMinute, time.Minute),
+		requests:    byUser(requestBurst, requestPeriod),
+		searches:    byUser(searchBurst, searchPeriod),
+		withdrawals: byUser(store.MaxLinks, withdrawalPeriod),
+		refusals:    ratelimit.NewKeyed[string](ratelimit.Per(3, 3*time.Second), maxCalls),
+		links:       newLinkLimits(),
 	}
 }
 
@@ -64,5 +67,6 @@ func (rl *rateLimits) sweep(now time.Time) {
 	rl.refusals.Sweep(now)
 	rl.requests.Sweep(now)
 	rl.searches.Sweep(now)
+	rl.withdrawals.Sweep(now)
 	rl.links.sweep(now)
 }

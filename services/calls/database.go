@@ -15,6 +15,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/services/calls/store"
+	"github.com/meridian-sfu/meridian/tenant/account"
 )
 
 const (
@@ -28,23 +29,25 @@ const (
 // database sends the requests of all projects' calls to the mesh's database. It is their circuit breaker too.
 type database struct {
 	*db.DB
-	router   *db.Router[store.Request, store.Response]
-	deny     *denyList
-	cluster  *cluster.Cluster
-	clock    *cluster.Clock
-	log      *slog.Logger
-	failures prometheus.Counter
+	router    *db.Router[store.Request, store.Response]
+	deny      *denyList
+	withdrawn account.Revocations // may be nil
+	cluster   *cluster.Cluster
+	clock     *cluster.Clock
+	log       *slog.Logger
+	failures  prometheus.Counter
 
 	mu                sync.Mutex
 	readErr, writeErr error     // guarded by mu; latest failure of a read and of a write, nil after a success
 	notedAt           time.Time // guarded by mu; of the latest outcome
 }
 
-func newDatabase(sh *shared, meshDB *db.DB, deny *denyList, log *slog.Logger) *database {
+func newDatabase(sh *shared, deps *Deps, deny *denyList, log *slog.Logger) *database {
 	d := &database{
-		DB: meshDB, deny: deny, cluster: sh.cluster, clock: sh.clock, log: log, failures: sh.metrics.databaseErrors,
+		DB: deps.Database, deny: deny, cluster: sh.cluster, clock: sh.clock, log: log,
+		withdrawn: deps.Revocations, failures: sh.metrics.databaseErrors,
 	}
-	d.router = db.NewRouter(meshDB, "calls.database", d.serve)
+	d.router, deny.write = db.NewRouter(deps.Database, "calls.database", d.serve), d.do
 	return d
 }
 
@@ -109,9 +112,15 @@ func (d *database) within(outer context.Context, timeout time.Duration, asked *s
 		from = p
 	}
 	for i := 0; err == nil && i < len(out.Users); i++ {
-		// The database has the last word, also if a restore has set it back.
+		// The database has the last word, but after a restore only once it has got the list's blocks.
 		u := &out.Users[i]
-		u.Version, u.Origin = max(u.Version, list.entry(denylist.KeyOf(r.Project, u.ID)).Version), from.Origin()
+		if e := list.entry(denylist.KeyOf(r.Project, u.ID)); !e.Forbids() || list.builtFrom(from.Origin()) {
+			u.Version = max(u.Version, e.Version)
+		}
+		u.Origin = from.Origin()
+	}
+	if err == nil {
+		out.Links = d.withoutWithdrawn(ctx, &r, out.Links)
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) && err != nil {
 		err = fmt.Errorf("no answer within %s: %w", timeout, err)

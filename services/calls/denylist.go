@@ -13,7 +13,6 @@ import (
 	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/logonce"
-	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/services/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/services/calls/store"
@@ -39,6 +38,7 @@ type denyList struct {
 	cluster *cluster.Cluster
 	clock   *cluster.Clock
 	log     *slog.Logger
+	write   func(context.Context, *store.Request) (*store.Response, error) // set by newDatabase
 
 	latest  atomic.Pointer[denyView]
 	writing [denylist.Shards]wait.Mutex
@@ -152,15 +152,12 @@ func (l *denyList) rebuild(ctx context.Context, origin int64) error {
 	if err != nil {
 		return err
 	}
-	var found [denylist.Shards]map[denylist.Key]denylist.Entry
-	if err := store.On(st).EachRestricted(ctx, func(p mesh.Project, u *user.User) {
-		k := denylist.KeyOf(p, u.ID)
-		if found[k.Shard()] == nil {
-			found[k.Shard()] = map[denylist.Key]denylist.Entry{}
-		}
-		found[k.Shard()][k] = k.Entry(u)
-	}); err != nil {
+	var found foundEntries
+	if err := store.On(st).EachRestricted(ctx, found.put); err != nil {
 		return fmt.Errorf("read the users: %w", err)
+	}
+	if err := l.repeatBlocks(ctx, store.On(st), before, origin, &found); err != nil {
+		return fmt.Errorf("repeat the blocks that a restore has undone: %w", err)
 	}
 	for n := range found {
 		if err := l.change(ctx, n, origin, func(s *denylist.Shard) { s.Rebuild(before.shards[n], found[n]) }); err != nil {

@@ -258,5 +258,6 @@ func (s *Service) WithdrawLink(ctx context.Context, user, id string) error {
 	} else if out.Unconfirmed {
 		return errNoQuorum
 	}
+	s.noteWithdrawn(ctx, user, id)
 	return nil
 }

@@ -50,7 +50,7 @@ type projectSet struct {
 func newProjectSet(sh *shared, deps Deps, pusher *push.Pusher, log *slog.Logger) *projectSet {
 	ps := &projectSet{
 		shared: sh, deps: deps, log: log, table: deps.Projects,
-		database: newDatabase(sh, deps.Database, newDenyList(sh, deps.Database, log), log),
+		database: newDatabase(sh, &deps, newDenyList(sh, deps.Database, log), log),
 		wal:      openWAL(deps.Dir, log),
 		service:  sh.cluster.Service("calls", serviceLimits),
 		moved:    make(chan struct{}, 1),

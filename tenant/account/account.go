@@ -29,6 +29,7 @@ type Account struct {
 	Name       string            `json:"name"`
 	Attributes map[string]string `json:"attributes,omitempty"` // go into its access tokens
 	CreatedAt  time.Time         `json:"created_at"`
+	Held       bool              `json:"held,omitempty"` // see Hold
 
 	Passkeys    []Passkey    `json:"passkeys,omitempty"`
 	SignIns     []SignIn     `json:"sign_ins,omitempty"`

@@ -8,6 +8,7 @@
 // may serve any step. Invitations, passkeys and refresh tokens all carry the ID of their account. Of their secrets only hashes are stored.
 //
 // An access token is checked without the database. When a change ends a sign-in, its ID is revoked at all nodes before the row is written.
+// Removed passkeys, invitations and accounts are revoked after that, so that no restore of the row brings them back.
 //
 // # Entry points
 //

@@ -14,6 +14,8 @@ var (
 	ErrExists    = httpapi.Coded(http.StatusConflict, "exists", "somebody has this ID already", "choose another ID; for the same person, who has lost all devices, invite again and replace the passkeys")
 	ErrInvited   = httpapi.Coded(http.StatusConflict, "exists", "somebody with this ID is invited already",
 		"for a namesake choose another ID; for the same person set replace, which withdraws the earlier link")
+	ErrHeld = httpapi.Coded(http.StatusForbidden, "forbidden", "the account is held since a backup was restored",
+		"whoever has the admin token runs 'meridian operators confirm ID'")
 	ErrUndecided   = httpapi.Coded(http.StatusServiceUnavailable, "unavailable", "this node has not reached a quorum since it started, so it cannot tell whether the device was signed out", "try again, or use another node")
 	ErrListFull    = httpapi.Coded(http.StatusInsufficientStorage, "limit", "the device cannot be signed out, because the mesh's list of revoked tokens is full", "the operator turns passkeys off, which refuses all their tokens")
 	ErrUnconfirmed = httpapi.Coded(http.StatusServiceUnavailable, "unavailable", "the sign-out is not confirmed, because the mesh has no quorum", "send the request again; 'meridian status' says what is wrong")

@@ -68,7 +68,10 @@ func (r *Realm) read(ctx context.Context, which Request) (*edit, error) {
 	if err != nil || len(rows) == 0 {
 		return new(edit), err
 	}
-	a, err := decode(rows[0])
+	a, err := r.withoutRemoved(ctx, rows[0])
+	if a == nil {
+		return new(edit), err
+	}
 	return &edit{Account: a, version: rows[0].Version}, err
 }
 
@@ -91,6 +94,7 @@ func (r *Realm) change(ctx context.Context, which Request, f func(*edit) error) 
 		if e.Account != nil {
 			before = slices.Clone(e.SignIns)
 		}
+		credentials := e.credentials()
 		if err := f(e); err != nil {
 			return nil, err
 		}
@@ -99,8 +103,11 @@ func (r *Realm) change(ctx context.Context, which Request, f func(*edit) error) 
 		if err := r.prepare(ctx, c); err != nil {
 			return nil, err
 		}
-		if stored, err := r.write(ctx, e); stored || err != nil {
+		if stored, err := r.write(ctx, e); err != nil {
 			return e.Account, err
+		} else if stored {
+			r.noteRemoved(ctx, credentials, e)
+			return e.Account, nil
 		}
 		if !wait.For(ctx, rand.N(maxPause)) { // #nosec G404 -- spreads load
 			break
@@ -157,9 +164,10 @@ func (r *Realm) List(ctx context.Context, after string) (page []*Account, next s
 	rows, err := r.Store.Accounts(ctx, r.Project, &Request{People: r.People, After: after})
 	for i := 0; err == nil && i < len(rows); i++ {
 		var a *Account
-		a, err = decode(rows[i])
-		r.hideKeyless(a)
-		page = append(page, a)
+		if a, err = r.withoutRemoved(ctx, rows[i]); a != nil {
+			r.hideKeyless(a)
+			page = append(page, a)
+		}
 	}
 	if len(rows) == PageRows {
 		next = rows[PageRows-1].ID

@@ -99,10 +99,15 @@ func (r *Realm) tokens(a *Account, s *SignIn, secret string) (*Tokens, error) {
 
 // admit signs a device in to an account, with the passkey that prove returns.
 func (r *Realm) admit(ctx context.Context, account string, d Device, prove func(*edit) (*Passkey, error)) (out *Tokens, err error) {
+	if err := r.Revocations.Check(ctx, r.Project, account); errors.Is(err, ErrUndecided) {
+		return nil, err
+	}
 	_, err = r.change(ctx, Request{ID: account}, func(e *edit) error {
 		p, err := prove(e)
 		if err != nil {
 			return err
+		} else if e.Held {
+			return ErrHeld
 		}
 		now, secret := time.Now().UTC(), random()
 		s := SignIn{ID: random(), Device: d.ID, Name: d.Name, Passkey: p.ID, CreatedAt: now, RenewedAt: now, Secret: hash(secret), Key: random()}

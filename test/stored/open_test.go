@@ -104,6 +104,11 @@ func testBackup(t *testing.T, folder string) {
 	} {
 		delete(user.(map[string]any), "origin") // It names the database, and a restore makes a new one.
 	}
+	if list, ok := want.Found["operators"].(map[string]any); ok { // A restore signs operators out, and holds them.
+		olga, signIns := list["operators"].([]any)[0].(map[string]any), want.Found["sign-ins"].(map[string]any)
+		olga["devices"], olga["held"] = []any{}, true
+		signIns["token of operator"], signIns["refresh of operator"] = http.StatusUnauthorized, http.StatusForbidden
+	}
 	egress := want.Found["egress"].(map[string]any) // The backup lacks the second node, which had stopped.
 	egress["items"] = slices.DeleteFunc(egress["items"].([]any), func(item any) bool {
 		return item.(map[string]any)["room_name"] == "board"

@@ -166,16 +166,6 @@ func downloadBackup(ctx context.Context, c *nodeapi.Client, w io.Writer, local *
 	return m, nil
 }
 
-// sparingFile fails before it takes the space that a node on the same disk needs.
-type sparingFile struct{ file *os.File }
-
-func (f sparingFile) Write(p []byte) (int, error) {
-	if err := disk.CheckRoom(filepath.Dir(f.file.Name()), int64(len(p))); err != nil {
-		return 0, fmt.Errorf("%w, write to another disk or into a pipe, or add --without-recordings", err)
-	}
-	return f.file.Write(p)
-}
-
 // writeWhole writes a new file that only its owner can read. It appears when it is whole and on the disk.
 func writeWhole(name string, write func(io.Writer) error) error {
 	if _, err := os.Lstat(name); err == nil {
@@ -186,8 +176,10 @@ func writeWhole(name string, write func(io.Writer) error) error {
 		return cli.UsageError("cannot write %s: %w", name, errors.Unwrap(err))
 	}
 	defer func() { _ = os.Remove(f.Name()) }()
-	if err = write(sparingFile{f}); err == nil {
+	if err = write(backup.Sparing(f, filepath.Dir(name))); err == nil {
 		err = f.Sync()
+	} else if errors.Is(err, disk.ErrLow) {
+		err = fmt.Errorf("%w, write to another disk or into a pipe, or add --without-recordings", err)
 	}
 	if closed := f.Close(); err != nil || closed != nil {
 		return cmp.Or(err, closed)

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/backup"
 )
 
@@ -55,6 +56,21 @@ func listOmissions(out io.Writer, m *backup.Manifest) {
 		}
 		_, _ = fmt.Fprintf(out, "%s: %s: %s\n", mark, printable(o.What), printable(o.Why))
 	}
+}
+
+// backupsText says when the latest scheduled backup was made, and what the operator still has to do.
+func backupsText(b *api.Backups, now time.Time) string {
+	text := "scheduled, none is complete yet"
+	switch {
+	case !b.Scheduled:
+		return "none is scheduled: see backup.every and backup.storage.key in docs/operations/backup.md"
+	case !b.Succeeded.IsZero():
+		text = "the latest complete one is " + ageText(b.Succeeded, now) + " old"
+	}
+	if b.OnNodes {
+		text += "; only the nodes have them: copy data_dir/backups elsewhere, or set backup.storage.s3"
+	}
+	return text
 }
 
 // printable keeps the text of an archive from moving the cursor of a terminal.

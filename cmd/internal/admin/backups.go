@@ -22,7 +22,8 @@ func newBackupsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backups",
 		Short: "List the scheduled backups, or download one",
-		Long: `Reads backup.storage of a node's configuration, or of a file with only that section and the key, and needs no running node. With --out it
+		Long: `Reads backup.storage of a node's configuration, by default data_dir/backups, or of a file with only
+that section and the key, and needs no running node. With --out it
 downloads the latest complete backup, or that of --name, decrypts it and checks it. 'meridian restore' takes that file.`,
 		Example: `  meridian backups --config /etc/meridian/meridian.yaml
   meridian backups --config /etc/meridian/meridian.yaml --out mesh.tar`,
@@ -69,14 +70,14 @@ downloads the latest complete backup, or that of --name, decrypts it and checks 
 func openRepository(configFile string) (*backup.Repository, error) {
 	c, err := readAsService(configFile)
 	if errors.Is(err, config.ErrNoSharedCopy) {
-		if err = nil; !c.Node.Backup.Enabled() {
+		if err = nil; !c.Node.Backup.Enabled() || c.Node.Backup.OnNodes && !isDir(c.Node.Backup.Storage.Folder) {
 			err = cli.UsageError("%w, so name the storage by variables, such as MERIDIAN_BACKUP_STORAGE_FOLDER, and MERIDIAN_BACKUP_STORAGE_KEY if that was set", config.ErrNoSharedCopy)
 		}
 	}
 	if err != nil && (c.File.Node.ID != "" || !c.Node.Backup.Enabled()) { // The section backup alone is enough.
 		return nil, err
 	}
-	if folder := c.Node.Backup.Storage.Folder; folder != "" {
+	if folder := c.Node.Backup.Storage.Folder; folder != "" && !c.Node.Backup.OnNodes {
 		if _, err := os.Stat(folder); err != nil {
 			return nil, fmt.Errorf("backup.storage.folder: %w: check the name, or wait for the first backup", err)
 		}
@@ -87,9 +88,14 @@ func openRepository(configFile string) (*backup.Repository, error) {
 	return backup.OpenRepository(c.Node.Backup.Storage, c.BackupSecrets()...)
 }
 
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
 func printBackups(out io.Writer, list *[]backup.Stored) error {
 	if len(*list) == 0 {
-		_, err := fmt.Fprintln(out, "backup.storage has no backup yet. 'meridian status' warns if one has failed.")
+		_, err := fmt.Fprintln(out, "There is no backup yet. 'meridian status' warns if one has failed.")
 		return err
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -29,7 +30,8 @@ auth.passkeys.url. Outside of dev a node requires its admin token: use --admin-t
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	o := new(outputFlags)
-	cmd.AddCommand(operatorsInviteCommand(o), operatorsListCommand(o), operatorsSetCommand(o), operatorsRemoveCommand(o))
+	cmd.AddCommand(operatorsInviteCommand(o), operatorsListCommand(o), operatorsSetCommand(o), operatorsConfirmCommand(o),
+		operatorsRemoveCommand(o))
 	return cmd
 }
 
@@ -104,6 +106,8 @@ func (t *terminalText) operators(all []api.Operator) {
 	for i := range all {
 		o, with := &all[i], "passkeys"
 		switch {
+		case o.Held:
+			with = "nothing: held until 'confirm'"
 		case o.OIDC:
 			with = "identity provider"
 		case len(o.Passkeys) == 0:
@@ -135,6 +139,37 @@ func operatorsSetCommand(o *outputFlags) *cobra.Command {
 	}
 	o.add(cmd, takesOne(oneOperator))
 	addRoleFlags(cmd, &role)
+	return cmd
+}
+
+func operatorsConfirmCommand(o *outputFlags) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "confirm ID",
+		Short: "Let an operator sign in again after a restore",
+		Long: `A restore holds all operators, because it may have brought back a role or a passkey that was removed after the
+backup. If the role is wrong, use 'set', which confirms too. If a passkey is lost, 'remove' and invite anew.`,
+		Example: "  meridian operators confirm olga-example",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var list api.OperatorList
+			if err := o.askAccounts(cmd.Context(), http.MethodGet, operatorsPath, nil, &list); err != nil {
+				return err
+			}
+			i := slices.IndexFunc(list.Operators, func(o api.Operator) bool { return o.User == args[0] })
+			if i < 0 {
+				return cli.UsageError("%s is no operator: 'meridian operators list' shows them", quoteName(args[0]))
+			}
+			out, path := list.Operators[i], operatorsPath+"/"+url.PathEscape(args[0])
+			same := map[string]any{"role": out.Role.Role, "project": out.Project, "was": out.Role}
+			out.Held = false
+			if err := o.askAccounts(cmd.Context(), http.MethodPut, path, same, &out); err != nil {
+				return err
+			}
+			return o.print(cmd, out, func(t *terminalText) {
+				t.line("%s can sign in as %s.", quoteName(out.User), roleText(out.Role))
+			})
+		},
+	}
+	o.add(cmd, takesOne(oneOperator))
 	return cmd
 }
 

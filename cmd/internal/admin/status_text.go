@@ -32,6 +32,9 @@ func printStatus(out io.Writer, s *meshStatus) error {
 	for _, line := range s.healthLines() {
 		p("%s\n", line)
 	}
+	if s.Backups != nil {
+		p("Backups: %s\n", backupsText(s.Backups, s.Time))
+	}
 	leader := string(s.Ownership.Leader)
 	if leader == "" {
 		leader = "none"

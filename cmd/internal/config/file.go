@@ -223,7 +223,8 @@ type File struct {
 		// records, with the names of people. Default: none, also if traces have a collector.
 		OTLP string `yaml:"otlp"`
 	} `yaml:"sessions"`
-	// [Scheduled backups](../operations/backup.md#scheduled-backups) of the whole mesh. Without a folder or bucket there are none.
+	// [Scheduled backups](../operations/backup.md#scheduled-backups) of the whole mesh.
+	// Without a folder or bucket, the fixed nodes keep them.
 	Backup backupSection `yaml:"backup"`
 	// The node's log, which goes to standard error.
 	Log struct {

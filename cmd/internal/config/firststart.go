@@ -115,10 +115,15 @@ func newCA(name string) (ca *meshnet.CA, issuerPEM []byte, err error) {
 	if ca, err = meshnet.NewCA(name, ownCALife); err != nil {
 		return nil, nil, err
 	}
+	issuerPEM, err = NewIssuer(ca)
+	return ca, issuerPEM, err
+}
+
+// NewIssuer returns the file of a new issuer that lasts as long as a CA of NewCA.
+func NewIssuer(ca *meshnet.CA) ([]byte, error) {
 	issuer, err := ca.NewIssuer("Meridian issuer", ownCALife)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	issuerPEM, err = issuer.PEM()
-	return ca, issuerPEM, err
+	return issuer.PEM()
 }

@@ -52,6 +52,7 @@ func (s Source) load(data []byte, translation *livekitconfig.Translation) (c Loa
 	c.Node.Sessions.URL = logsURL(c.File.Sessions.OTLP, os.Getenv)
 	c.Node.AllowShortSecrets = c.Translation != nil
 	c.Node.Shared = shared
+	c.Node.Backup.OrOnNodes(c.BackupNode())
 	errs = append(errs, err, sharedErr)
 	if !keyless && sharedErr == nil { // validation needs the keys
 		checked := c.Node

@@ -1,4 +1,4 @@
-// Package setup has the commands that make a machine a node: init, join and invite.
+// Package setup has the commands that make a machine a node: init, join and invite, and that part of restore.
 //
 //	call.example.org         A   one or more nodes
 //	edge.call.example.org    NS  call.example.org

@@ -29,6 +29,7 @@ func newInitCommand() *cobra.Command {
 		Long: `Creates the mesh's CA, an API key, the admin token, the seal key and this node's configuration. It prints the DNS records and ports that
 the mesh needs, the address of the console, the first invitation to the web app, and the line that joins further machines. If a check fails,
 nothing is installed. The CA's root key is printed once and stored nowhere, so do not send the output to a log.
+It is the one secret to keep: it also opens the daily backups, which every node gets.
 
 The nodes get their TLS certificates from Let's Encrypt, whose terms you thereby accept. For a private network, a proxy in front or your own
 certificates, write the configuration by hand: docs/tutorials/two-machines.md.`,
@@ -46,14 +47,8 @@ certificates, write the configuration by hand: docs/tutorials/two-machines.md.`,
 }
 
 func (m *machine) init(cmd *cobra.Command, acme certificate.ACME, first string) error {
-	ctx := cmd.Context()
-	if _, host, isURL := strings.Cut(m.Domain, "://"); isURL {
-		m.Domain = host
-	}
-	m.Domain = strings.ToLower(strings.Trim(m.Domain, " ./"))
-	acme.Domains = []string{m.Domain}
-	if err := errors.Join(acme.Problems()...); err != nil {
-		return cli.UsageError("%s", strings.NewReplacer("domains:", "--domain:", "email:", "--email:", "directory:", "--acme-directory:").Replace(err.Error()))
+	if err := m.checkDomain(acme); err != nil {
+		return err
 	}
 	if err := (&account.Invitee{Name: first}).Complete(); err != nil && first != "" {
 		return cli.UsageError("--invite: %w", err)
@@ -61,11 +56,34 @@ func (m *machine) init(cmd *cobra.Command, acme certificate.ACME, first string) 
 	if err := m.prepare(); err != nil {
 		return err
 	}
+	if ready, err := m.survey(cmd); !ready {
+		return err
+	}
+	return m.found(cmd, acme, first)
+}
+
+// checkDomain gives the domain one spelling, and checks that certificates can be ordered for it.
+func (m *machine) checkDomain(acme certificate.ACME) error {
+	if _, host, isURL := strings.Cut(m.Domain, "://"); isURL {
+		m.Domain = host
+	}
+	m.Domain = strings.ToLower(strings.Trim(m.Domain, " ./"))
+	acme.Domains = []string{m.Domain}
+	if err := errors.Join(acme.Problems()...); err != nil {
+		flags := strings.NewReplacer("domains:", "--domain:", "email:", "--email:", "directory:", "--acme-directory:")
+		return cli.UsageError("%s", flags.Replace(err.Error()))
+	}
+	return nil
+}
+
+// survey checks the DNS records of a first node, and finds its address and region. It reports whether to install it.
+func (m *machine) survey(cmd *cobra.Command) (ready bool, _ error) {
+	ctx := cmd.Context()
 	cmd.Print(m.records(), ports)
 	err := m.findAddress(ctx)
 	if m.dryRun && err != nil {
 		cmd.Println(err)
-		return nil
+		return false, nil
 	}
 	if err == nil {
 		m.Local, err = sourceAddress(ctx, m.Address)
@@ -76,10 +94,7 @@ func (m *machine) init(cmd *cobra.Command, acme certificate.ACME, first string) 
 	if err == nil {
 		err = m.locate(cmd)
 	}
-	if err != nil || m.dryRun {
-		return err
-	}
-	return m.found(cmd, acme, first)
+	return err == nil && !m.dryRun, err
 }
 
 // found creates the mesh's secrets and its first node.
@@ -92,7 +107,11 @@ func (m *machine) found(cmd *cobra.Command, acme certificate.ACME, first string)
 	if err != nil {
 		return err
 	}
-	key, apiSecret := newSecret(), newSecret()
+	key, err := ca.Secret(sharedKeyPurpose)
+	if err != nil {
+		return err
+	}
+	apiSecret := newSecret()
 	shared := fmt.Appendf(nil, firstShared, apiSecret, newSecret(), acme.Email, acme.Directory, newSecret())
 	var invitation *account.Link
 	if first != "" {
@@ -116,7 +135,7 @@ func (m *machine) found(cmd *cobra.Command, acme certificate.ACME, first string)
 	if m.configFile() != config.SystemFile {
 		show = "meridian config show --config " + shellWord(m.configFile())
 	}
-	cmd.Printf(summary, m.Domain, m.Zone(), show, m.Dir)
+	cmd.Printf(summary, m.Domain, m.Zone(), show, cfg.Backup.Storage.Folder)
 	if invitation != nil {
 		cli.PrintInvitation(cmd.OutOrStdout(), invitation)
 		cmd.Printf("Invite others with: %s NAME\n\n", strings.Replace(show, "config show", "users invite", 1))
@@ -148,8 +167,8 @@ const withPasskeys = `auth:
 `
 
 const rootKeyNotice = `
-The mesh's root key. No node keeps it, and it is shown only now: put it into your password manager.
-To revoke a node or renew the intermediate CA, give it to 'meridian ca import' on your own computer.
+The root key is the one secret to keep. No node has it, and it is shown only now: put it into your password manager.
+'meridian restore' needs it to open a backup, and 'meridian ca import' to revoke a node.
   %s
 
 `
@@ -158,6 +177,6 @@ const summary = `
 Console:                 https://%s/console
 URL for apps:            wss://%s
 Admin token and API key: %s
-Keep a copy of %s elsewhere. It has the key without which no backup can be restored.
+Encrypted backups:       daily, on every node in %s. Copy them elsewhere, or set backup.storage.s3.
 
 `

@@ -24,7 +24,7 @@ func (m *machine) install(ctx context.Context, d *draft, credentials *pki.Creden
 	if err := m.writeNode(d, credentials); err != nil {
 		return nil, err
 	}
-	c, err := config.Source{File: m.configFile()}.Read()
+	c, err := config.Source{File: m.configFile(), Shared: m.restored}.Read()
 	if err != nil {
 		return nil, err
 	}
@@ -42,6 +42,9 @@ func (m *machine) install(ctx context.Context, d *draft, credentials *pki.Creden
 	}
 	if m.isService() {
 		err = m.giveToService(d)
+	}
+	if err == nil && m.restores {
+		err = m.fill(&c.Node)
 	}
 	return &c.Node, err
 }

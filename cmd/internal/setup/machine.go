@@ -21,6 +21,7 @@ import (
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/node/backup"
 )
 
 const (
@@ -43,6 +44,11 @@ type machine struct {
 
 	address                     string
 	systemd, dryRun, skipChecks bool
+
+	// These are set for a Replacement.
+	restores bool
+	restored []byte                   // the shared configuration, which fill writes
+	fill     func(*node.Config) error // restores the data directory
 }
 
 func (m *machine) addFlags(cmd *cobra.Command, defaultAddress string) {
@@ -104,19 +110,27 @@ func (m *machine) prepare() (err error) {
 }
 
 func (m *machine) checkVacant() error {
-	if exists(m.configFile()) {
+	if exists(m.configFile()) && m.restores {
+		return cli.UsageError("this machine is a node already: to restore that, add --config %s\n"+
+			"to start over, stop the node, and move %s and %s away", m.configFile(), m.Dir, m.DataDir)
+	} else if exists(m.configFile()) {
 		return cli.UsageError("this machine is a node already: %s exists, and nothing has changed\n"+
 			"'meridian status' shows its mesh, and 'meridian invite' prints a new join line. To start over, stop the node, and move %s and %s away",
 			m.configFile(), m.Dir, m.DataDir)
 	}
 	entries, err := os.ReadDir(m.DataDir)
-	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }) {
+	if slices.ContainsFunc(entries, m.isData) {
 		return cli.UsageError("%s has the data of an earlier node: move it away", m.DataDir)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return err
+}
+
+// isData reports whether an entry of the data directory is in a new node's way.
+func (m *machine) isData(e fs.DirEntry) bool {
+	return e.Name() != "lost+found" && (e.Name() != backup.Folder || !m.restores)
 }
 
 // locate derives from the public address what the flags have left open, and says so.

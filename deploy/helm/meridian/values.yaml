@@ -10,6 +10,7 @@ url: ""                    # Required: how clients reach this region, such as ws
 
 # A Secret with keys.yaml (API keys), issuer.pem (of 'meridian ca issuer') and admin-token (16 characters or more). Required:
 #   kubectl create secret generic meridian --from-file=keys.yaml --from-file=issuer.pem --from-literal=admin-token="$(openssl rand -hex 16)"
+# With backup-key ('openssl rand -hex 32'; keep a copy) the nodes keep daily backups, on their disks unless config names a bucket.
 # Its other files, such as the keys for push, are in /etc/meridian/secret as well.
 secret: meridian
 

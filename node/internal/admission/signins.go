@@ -13,7 +13,7 @@ import (
 // signInRoom stands for the room in the revocation of a sign-in, whose ID stands for the participant.
 const signInRoom = "\x00sign-in"
 
-// SignIns keeps the ended sign-ins among the revoked tokens.
+// SignIns keeps the ended sign-ins, and the removed passkeys, accounts and links, among the revoked tokens.
 type SignIns struct{ store *revocation.Store }
 
 var _ account.Revocations = SignIns{}
@@ -23,7 +23,24 @@ func NewSignIns(store *revocation.Store) SignIns { return SignIns{store} }
 
 // Revoke implements account.Revocations. A node that is away does not hold it up, and gets it from Raft.
 func (r SignIns) Revoke(ctx context.Context, p mesh.Project, id string) error {
-	err := r.store.Revoke(ctx, p.Room(signInRoom), mesh.Identity(id), time.Now())
+	return r.revoke(ctx, p, id, time.Now())
+}
+
+// allOperators stands for the participant in the revocation of all operators' access tokens. No ID has a space.
+const allOperators = "all operators"
+
+// EndOperatorTokens revokes the access tokens of all operators up to the second of a time. Errors: as Revoke.
+func (r SignIns) EndOperatorTokens(ctx context.Context, until time.Time) error {
+	return r.revoke(ctx, mesh.DefaultProject, allOperators, until.Add(time.Second))
+}
+
+// OperatorTokenEnded reports whether EndOperatorTokens has covered a token.
+func (r SignIns) OperatorTokenEnded(issued time.Time) bool {
+	return r.store.Revoked(mesh.DefaultProject.Room(signInRoom), allOperators, issued)
+}
+
+func (r SignIns) revoke(ctx context.Context, p mesh.Project, id string, before time.Time) error {
+	err := r.store.Revoke(ctx, p.Room(signInRoom), mesh.Identity(id), before)
 	switch _, committed := errors.AsType[*revocation.UnconfirmedError](err); {
 	case err == nil || committed:
 		return nil

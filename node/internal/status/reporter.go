@@ -17,6 +17,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/backup"
 	"github.com/meridian-sfu/meridian/node/internal/drain"
 	"github.com/meridian-sfu/meridian/node/internal/edge"
 	"github.com/meridian-sfu/meridian/node/internal/load"
@@ -48,6 +49,7 @@ type ReporterDeps struct {
 	Revoked   func(mesh.NodeID) bool // whether an operator has revoked a node
 	Digests   func() Digests         // of the configuration in force
 	History   func() ([]byte, error) // of this node's load
+	Backups   func() backup.Status
 }
 
 // Reporter describes the node and its mesh for the status API and the console.
@@ -76,6 +78,7 @@ func (sr *Reporter) Status(context.Context) api.Status {
 		PublicAddresses: sr.deps.Addresses(), Ownership: sr.ownershipStatus(), Nodes: sr.nodeStatuses(),
 		Rooms:      sr.roomStatuses(),
 		Redundancy: sr.redundancy(),
+		Backups:    new(api.Backups(sr.deps.Backups())),
 	}
 	if d := sr.deps.DB.Status(); d.Leader != "" {
 		s.Database = &api.DatabaseStatus{Leader: d.Leader, Voters: d.Voters, Copies: d.Copies}

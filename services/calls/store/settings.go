@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 
@@ -14,6 +15,15 @@ const usersPerPage = 1000
 // EachRestricted calls f with the ID, settings and version of each user who has blocked somebody, signed a device out or is not to be disturbed,
 // in all projects. It reads in pages, so that writers do not wait for it.
 func (s *Store) EachRestricted(ctx context.Context, f func(mesh.Project, *user.User)) error {
+	return s.scan(ctx, false, f)
+}
+
+// EachUser is EachRestricted for all users. The others have only their ID and version.
+func (s *Store) EachUser(ctx context.Context, f func(mesh.Project, *user.User)) error {
+	return s.scan(ctx, true, f)
+}
+
+func (s *Store) scan(ctx context.Context, all bool, f func(mesh.Project, *user.User)) error {
 	type row struct {
 		id, settings string
 		version      int64
@@ -34,12 +44,12 @@ func (s *Store) EachRestricted(ctx context.Context, f func(mesh.Project, *user.U
 			return err
 		}
 		for _, r := range page {
-			if after = r.id; r.settings == "" {
+			if after = r.id; r.settings == "" && !all {
 				continue
 			}
 			project, id := mesh.Unqualify(r.id)
 			u := &user.User{ID: id, Version: r.version}
-			if err := json.Unmarshal([]byte(r.settings), &u.Settings); err != nil {
+			if err := json.Unmarshal([]byte(cmp.Or(r.settings, "{}")), &u.Settings); err != nil {
 				return err
 			}
 			f(project, u)

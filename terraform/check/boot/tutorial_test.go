@@ -3,8 +3,11 @@
 package boot
 
 import (
+	"cmp"
+	"encoding/base64"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,9 +25,13 @@ const (
 	delegation = "edge." + domain + ". NS " + domain + "."
 	// The network is isolated. The GeoIP database has these in Germany, the USA and India.
 	firstIP, secondIP, thirdIP = "3.120.0.10", "3.208.0.10", "13.126.0.10"
+	newIP, laterIP             = "3.208.0.11", "3.120.0.11"
 )
 
-var joinLine = regexp.MustCompile(`echo mjt1\S+`)
+var (
+	joinLine = regexp.MustCompile(`echo mjt1\S+`)
+	rootKey  = regexp.MustCompile(`mca1\S+`)
+)
 
 // bareMachine boots Debian, with the package in its root folder and the tutorial's ports open, except one of UDP.
 func bareMachine(t *testing.T, cloud *machines.Cloud, name, address string, closed int) *machines.Machine {
@@ -57,7 +64,8 @@ func TestTutorialOfThreeMachines(t *testing.T) {
 	cloud := machines.NewCloud(t, "")
 	cloud.SetRecords(domain+". A "+firstIP, delegation)
 	on := map[string]*machines.Machine{}
-	for name, address := range map[string]string{"first": firstIP, "second": secondIP, "third": thirdIP} {
+	addresses := map[string]string{"first": firstIP, "second": secondIP, "third": thirdIP}
+	for name, address := range addresses {
 		on[name] = bareMachine(t, cloud, name, address, 0)
 	}
 	page, err := os.ReadFile("../../../docs/tutorials/three-machines.md")
@@ -65,17 +73,30 @@ func TestTutorialOfThreeMachines(t *testing.T) {
 	steps, err := testpage.Parse(strings.NewReplacer("call.example.org", domain, "203.0.113.10", firstIP).Replace(string(page)))
 	require.NoError(t, err)
 	var printed string
-	for _, s := range steps {
-		for name := range strings.SplitSeq(s.Options["on"], ",") {
-			if s.Has("until") {
-				awaitOutput(t, on[name], s.Text, s.Output)
-				continue
+	// follow runs the steps of the sections with some numbers.
+	follow := func(numbers string) {
+		for _, s := range steps {
+			for name := range strings.SplitSeq(s.Options["on"], ",") {
+				if !strings.Contains(numbers, s.Section[:1]) {
+					continue
+				} else if s.Has("until") {
+					awaitOutput(t, on[name], "set -e\n"+s.Text, cmp.Or(s.Output, "…"))
+					continue
+				}
+				const restore = "sudo meridian restore"
+				text := strings.Replace(s.Text, restore, "echo "+rootKey.FindString(printed)+" | "+restore, 1)
+				out := on[name].Run("set -e\n" + joinLine.ReplaceAllString(text, joinLine.FindString(printed)))
+				require.True(t, testpage.Shows(s.Output, out), "line %d:\n%s", s.Line, out)
+				printed += out + "\n"
 			}
-			out := on[name].Run("set -e\n" + joinLine.ReplaceAllString(s.Text, joinLine.FindString(printed)))
-			require.True(t, testpage.Shows(s.Output, out), "line %d:\n%s", s.Line, out)
-			printed += out + "\n"
 		}
 	}
+	require.Equal(t, "8", steps[len(steps)-1].Section[:1])
+	follow("1")
+	firstBackup := time.Now().Add(5 * time.Minute)
+	awaitOutput(t, on["first"], "meridian operators invite Olga --role administrator", "…")
+	admin := newMember(t, cloud, firstIP, printed)
+	follow("2345")
 	cloud.SetRecords(domain+". A "+secondIP, domain+". A "+thirdIP, domain+". A "+firstIP, delegation)
 	for _, m := range on {
 		require.NotContains(t, m.Run("meridian doctor /etc/meridian/meridian.yaml"), "warning")
@@ -86,10 +107,64 @@ func TestTutorialOfThreeMachines(t *testing.T) {
 
 	links := regexp.MustCompile(`https://\S+#token=\S+`).FindAllString(printed, -1)
 	meetInBrowsers(t, cloud, links, "eu-central", "ap-south").hangUp()
-	on["first"].Terminate()
-	awaitOutput(t, on["second"], `meridian config show | sed 's/room: 100/room: 50/' | meridian config apply -`, "…")
-	awaitOutput(t, on["third"], "meridian config show | grep 'room: 50' && ! meridian status | grep 'eu-central.* alive'", "…")
-	meetInBrowsers(t, cloud, links, "us-east", "ap-south").hangUp()
+	time.Sleep(time.Until(firstBackup))
+	follow("6")
+	require.Contains(t, on["second"].Run("meridian status"), "Backups: the latest complete one")
+	backups, err := base64.StdEncoding.DecodeString(on["third"].Run("base64 -w0 backups.tar"))
+	require.NoError(t, err)
+	require.NotContains(t, string(backups), "Olga")
+
+	setRecords := func() {
+		records := []string{delegation}
+		for _, address := range addresses {
+			records = append(records, domain+". A "+address)
+		}
+		cloud.SetRecords(records...)
+	}
+	// replace follows section 7 for a machine. The new one is in the same region, and has another name.
+	replace := func(name, witness string, meanwhile func()) {
+		id := on[name].Run(`sed -n 's/^  id: "\(.*\)"/\1/p' /etc/meridian/meridian.yaml`)
+		address := strings.TrimSuffix(addresses[name], "10") + "20"
+		on[name].Terminate()
+		delete(addresses, name)
+		for _, address := range addresses {
+			admin.isServedBy(address)
+		}
+		meanwhile()
+		setRecords()
+		on[witness].Run("cd $(mktemp -d) && echo " + rootKey.FindString(printed) + " | meridian ca import --dir ca && " +
+			"meridian ca revoke --dir ca --node " + strings.TrimSpace(id) + " --tell " + addresses[witness])
+		on[name], addresses[name] = bareMachine(t, cloud, name+"2", address, 0), address
+		line := joinLine.FindString(on[witness].Run("meridian invite"))
+		on[name].Run("dpkg --install meridian.deb && " + line + " | meridian join --systemd")
+		setRecords()
+		awaitOutput(t, on[witness], "meridian status", "…\nFailure tolerance: … the loss of 1 …\n…")
+	}
+	replace("first", "second", func() {
+		awaitOutput(t, on["second"], "meridian config show | sed 's/room: 100/room: 50/' | meridian config apply -", "…")
+		awaitOutput(t, on["third"],
+			"meridian config show | grep 'room: 50' && ! meridian status | grep 'eu-central.* alive'", "…")
+		meetInBrowsers(t, cloud, links, "us-east", "ap-south").hangUp()
+	})
+	replace("second", "third", func() {})
+	replace("third", "first", func() {})
+
+	for _, m := range on {
+		m.Terminate()
+	}
+	cloud.SetRecords(domain+". A "+newIP, delegation)
+	on["new"] = bareMachine(t, cloud, "new", newIP, 0)
+	on["new"].Upload("/backups.tar", backups)
+	follow("8")
+	require.Len(t, slices.Compact(rootKey.FindAllString(printed, -1)), 1, "the root key stays the one secret")
+	require.Contains(t, printed, "olga (Olga), administrator")
+	admin.isServedBy(newIP)
+	on["new"].Run("meridian operators list | grep held")
+	on["new"].Run("meridian operators confirm olga && ! meridian operators list | grep held")
+	later := bareMachine(t, cloud, "later", laterIP, 0)
+	lines := joinLine.FindAllString(printed, -1)
+	later.Run("dpkg --install meridian.deb && " + lines[len(lines)-1] + " | meridian join --systemd")
+	meetInBrowsers(t, cloud, links, "us-east", "eu-central").hangUp()
 }
 
 func TestInitAndJoinWithoutAPackageRefuseBadInput(t *testing.T) {
@@ -119,7 +194,7 @@ func TestInitAndJoinWithoutAPackageRefuseBadInput(t *testing.T) {
 	refuses(first, "MERIDIAN_HTTP_LISTEN=127.0.0.53:53 "+initialize, "nothing was installed")
 	foreign := joinLine.FindString(first.Run(program + " init --dir '/srv/another one' " + domain))
 	founded := first.Run("umask 077; " + initialize)
-	line, rootKey := joinLine.FindString(founded), regexp.MustCompile(`mca1\S+`).FindString(founded)
+	line, rootKey := joinLine.FindString(founded), rootKey.FindString(founded)
 	require.Empty(t, first.Run("find /etc/meridian /var/lib/meridian -name ca.key"))
 	refuses(first, initialize, "is a node already")
 	refuses(first, line+join, "is a node already")

@@ -82,7 +82,8 @@ func (c *Config) storeSteps() (steps []string) {
 	if s.Managed {
 		steps = append(steps, "Without a published release, run `make release`, and write `file = \"…\"` with its archive in place of `url` and `sha256`.")
 	} else {
-		steps = append(steps, "Create an S3-compatible bucket for daily backups, and set `backups`. Without it the mesh makes none.")
+		steps = append(steps,
+			"Create an S3-compatible bucket for daily backups, and set `backups`. Else only the nodes have them.")
 	}
 	if s.Size != "" && c.clouds()[0] == "gcp" {
 		steps = append(steps, "Run `gcloud services enable sqladmin.googleapis.com` for the database.")

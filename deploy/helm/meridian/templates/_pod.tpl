@@ -85,6 +85,10 @@ spec:
         {{- end }}
         - name: MERIDIAN_HTTP_ADMIN_TOKEN
           valueFrom: {secretKeyRef: {name: {{ .root.Values.secret }}, key: admin-token}}
+        {{- if not (toYaml .root.Values.env | contains "MERIDIAN_BACKUP_STORAGE_KEY") }}
+        - name: MERIDIAN_BACKUP_STORAGE_KEY
+          valueFrom: {secretKeyRef: {name: {{ .root.Values.secret }}, key: backup-key, optional: true}}
+        {{- end }}
         {{- with .root.Values.env }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

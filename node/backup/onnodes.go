@@ -1,0 +1,148 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meridian-sfu/meridian/cluster"
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
+	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+)
+
+// This file has the backups of a mesh that names no storage. One node makes each, and every other fixed node fetches
+// it, so that any one disk is enough for a restore. They lie in all regions and beside the node's data, so they are
+// lean: without bulk, and without anything that has to stay in some regions.
+
+const (
+	// leanProtocol is the first mesh.Protocol whose nodes know request.Lean.
+	leanProtocol = 3
+	// diskShare limits the older backups on a node to this fraction of its disk.
+	diskShare = 10
+	// leftoverLife is how long a node keeps its backups after it has stopped to get new ones.
+	leftoverLife = 14 * 24 * time.Hour
+)
+
+const leanReason = "a backup on the nodes has none: name a backup.storage, or run 'meridian backup'"
+
+// dumpLean wraps a function that writes a dump, and leaves out the timelines, of which some are of pinned rooms.
+func dumpLean(dump func(io.Writer) (sqldb.Summary, error)) func(io.Writer) (sqldb.Summary, error) {
+	isTimeline := func(table string) bool { return strings.HasPrefix(table, "session_") }
+	return func(out io.Writer) (sqldb.Summary, error) {
+		summary, err := dump(&rowEditor{to: out, edit: func(t *dumpTable, row []byte) ([]byte, error) {
+			if isTimeline(t.Name) {
+				return nil, nil
+			}
+			return row, nil
+		}})
+		maps.DeleteFunc(summary.Rows, func(table string, _ int64) bool { return isTimeline(table) })
+		return summary, err
+	}
+}
+
+// sparingWriter fails before it takes the space that the node needs.
+type sparingWriter struct {
+	to  io.Writer
+	dir string
+}
+
+// Sparing returns a writer that fails before the disk of a directory gets too full for a node.
+func Sparing(to io.Writer, dir string) io.Writer { return sparingWriter{to, dir} }
+
+func (w sparingWriter) Write(p []byte) (int, error) {
+	if err := disk.CheckRoom(w.dir, int64(len(p))); err != nil {
+		return 0, err
+	}
+	return w.to.Write(p)
+}
+
+// mayKeep reports whether this node may have the database's rows: an operator who has placed the database has chosen
+// its region.
+func (s *Scheduler) mayKeep() bool {
+	n := &s.service.node
+	return n.Postgres != "" || n.DatabaseNode == "" || s.service.deps.Cluster.Inside(mesh.Pin(n.Region), n.DatabaseNode)
+}
+
+// allKnowLean reports false during an upgrade from release 0.4, whose nodes would send all they have.
+func (s *Scheduler) allKnowLean() bool {
+	members := s.service.deps.Cluster.Members()
+	return !slices.ContainsFunc(members, func(m mesh.NodeInfo) bool { return m.Protocol < leanProtocol })
+}
+
+// affordable returns how many backups like one this node keeps.
+func (s *Scheduler) affordable(name string) int {
+	info, err := os.Stat(s.repo.store.Location(name))
+	size := disk.Size(s.schedule.Storage.Folder)
+	if err != nil || size == 0 {
+		return s.schedule.Keep
+	}
+	return int(min(int64(s.schedule.Keep), max(1, size/diskShare/max(1, info.Size()))))
+}
+
+// fetchLatest gets the mesh's latest backup from the node that has made it, or else from any other.
+func (s *Scheduler) fetchLatest(ctx context.Context) {
+	p := s.state(onNodesRecord)
+	if p.Latest == "" || p.Latest == s.fetched || time.Now().Before(s.fetchAfter) {
+		return
+	}
+	have, err := s.repo.List(ctx)
+	if err == nil && !slices.ContainsFunc(have, func(b Stored) bool { return b.Name == p.Latest }) {
+		err = errors.New("no other node answers")
+		for _, node := range slices.Concat([]mesh.NodeID{p.Node}, s.service.deps.Cluster.Others()) {
+			if err != nil && node != s.service.node.ID && s.service.deps.Cluster.Alive(node) {
+				_, err = s.store(ctx, p.Latest, func(w io.Writer) error { return s.fetch(ctx, node, p.Latest, w) })
+			}
+		}
+	}
+	if err != nil {
+		s.fetchAfter = time.Now().Add(s.grace())
+		s.unfetched.Store(new(fmt.Sprintf("this node has no copy of the latest backup: %.500s", err)))
+		return
+	}
+	s.fetched = p.Latest
+	s.unfetched.Store(nil)
+}
+
+func (s *Scheduler) fetch(ctx context.Context, node mesh.NodeID, name string, to io.Writer) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := s.service.stored.Open(ctx, node)
+	if err != nil {
+		return err
+	}
+	_ = stream.Send(&request{Name: name}) // Receive returns the reason of a failure.
+	_, err = io.Copy(to, &streamReader{stream: stream})
+	return err
+}
+
+// serveStored sends a backup in this node's data directory, decrypted.
+func (s *Service) serveStored(ctx context.Context, _ mesh.NodeID, stream *cluster.Stream[[]byte, request]) error {
+	q, err := stream.Receive()
+	if err != nil {
+		return err
+	}
+	if _, err := time.Parse(nameLayout, q.Name); err != nil || s.onNodes == nil {
+		return errors.New("this node has no such backup")
+	}
+	_, err = s.onNodes.Get(ctx, q.Name, streamWriter{stream}, "")
+	return err
+}
+
+// dropLeftovers deletes the old backups of a node that gets no new ones, since they have users who may be erased.
+func (s *Scheduler) dropLeftovers() {
+	n := &s.service.node
+	entries, _ := os.ReadDir(n.path(Folder)) // Most nodes have none.
+	for _, e := range entries {
+		created, err := time.Parse(nameLayout, e.Name()[:min(len(e.Name()), len(nameLayout))])
+		if err == nil && time.Since(created) > leftoverLife {
+			_ = os.Remove(n.path(Folder + "/" + e.Name()))
+		}
+	}
+}

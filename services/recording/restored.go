@@ -1,0 +1,41 @@
+package recording
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+)
+
+// This file has what a restore needs to give the recordings of several nodes to one.
+
+// MoveTo makes an ended recording that of a node which has got the files of all its legs.
+func (r *Recording) MoveTo(node mesh.NodeID) {
+	r.Node, r.Earlier = node, slices.Repeat([]mesh.NodeID{node}, max(0, r.Leg-1))
+}
+
+// HasFile reports whether a name in the operator's storage may be one of the recording's sources or outputs.
+func (r *Recording) HasFile(name string) bool {
+	name, inProject := strings.CutPrefix(name, strings.TrimSuffix(r.Folder(), r.ID))
+	if !inProject || r.inFolder(name) {
+		return inProject
+	}
+	for i := range r.Request.Job.Outputs {
+		o := &r.Request.Job.Outputs[i]
+		inSet := slices.ContainsFunc(fileSets(o), func(set fileSet) bool { return set.has(name) })
+		inDirectory := o.Directory != "" && strings.HasPrefix(name, o.Directory+"/")
+		if o.Store == nil && (inSet || inDirectory || slices.Contains(r.Stored(i), name)) {
+			return true
+		}
+	}
+	return false
+}
+
+// Contested returns what two nodes' storages cannot both contribute to one: a file, or the claims of one path.
+func Contested(name string) (what string, isClaim bool) {
+	if path.Base(path.Dir(path.Dir(name)))+"/" != claimsFolder {
+		return name, false
+	}
+	return name[:strings.LastIndexByte(name, '-')+1], true
+}

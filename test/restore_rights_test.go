@@ -1,0 +1,153 @@
+package test
+
+import (
+	"bytes"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/bench/lab/testpasskey"
+	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/backup"
+	"github.com/meridian-sfu/meridian/tenant/account"
+	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
+)
+
+// rights is a mesh with a backup, after which one right of each kind was withdrawn.
+type rights struct {
+	nodes         []*testNode
+	archive       []byte
+	phone, laptop *signedIn // of Alice; the laptop's passkey is removed
+	bob           *signedIn // deleted
+	olga, eve     *signedIn // operators; Eve is removed
+	kept, gone    struct{ ID, Code string }
+	watch         struct{ ID, Code string }
+	host          string // a token that makes links to watch
+}
+
+func (n *testNode) inviteOperator(t *testing.T, name string) *signedIn {
+	body := map[string]any{"name": name, "role": "administrator"}
+	link := succeeds[api.InvitedOperator](t, n, testAdminToken, "POST", "/v1/operators", body).Invitation
+	_, code, _ := strings.Cut(link.URL, "#invite=")
+	opened := succeeds[passkeyOptions](t, n, "", "POST", "/v1/console/sign-in/invitation", map[string]any{"code": code})
+	passkey, made := testpasskey.Create(passkeysPage, opened.Options)
+	body = map[string]any{"code": code, "credential": made, "device": "desk"}
+	tokens := succeeds[account.Tokens](t, n, "", "POST", "/v1/console/sign-in/register", body)
+	return &signedIn{Tokens: tokens, passkey: passkey}
+}
+
+// signsIn returns the code with which a passkey is refused at a route, or nothing.
+func (d *signedIn) signsIn(t *testing.T, n *testNode, route string) string {
+	asked := succeeds[passkeyOptions](t, n, "", "POST", route+"/challenge", nil)
+	proof := map[string]any{"credential": d.passkey.Get(asked.Options), "device": d.Device + "-again"}
+	return n.refusalCode(t, "", "POST", route+"/passkey", proof)
+}
+
+func withdrawRightsAfterABackup(t *testing.T) *rights {
+	r := &rights{nodes: startMeshWith(t, withPasskeys, backupRegions...)}
+	n := r.nodes[0]
+	r.phone = n.inviteMember(t, "default", `{"name":"Alice"}`, "phone")
+	r.bob = n.inviteMember(t, "default", `{"name":"Bob"}`, "phone")
+	link := succeeds[account.Link](t, n, r.phone.Token, "POST", "/v1/account/links", nil)
+	r.laptop = n.takeInvitation(t, link, "default", "laptop")
+	r.olga, r.eve = n.inviteOperator(t, "Olga"), n.inviteOperator(t, "Eve")
+	r.kept = succeeds[struct{ ID, Code string }](t, n, r.phone.Token, "POST", "/v1/links", "{}")
+	r.gone = succeeds[struct{ ID, Code string }](t, n, r.phone.Token, "POST", "/v1/links", "{}")
+	var err error
+	host := token.Claims{Grant: token.Grant{RoomAdmin: true, RoomRecord: true, Room: "stage"}}
+	r.host, err = token.Mint(testKey, testSecret, host, time.Hour, time.Now())
+	require.NoError(t, err)
+	r.watch = succeeds[struct{ ID, Code string }](t, n, r.host, "POST", "/v1/broadcasts", "{}")
+	succeeds[any](t, n, userToken(t, "spam"), "PUT", "/v1/users/me", `{"name":"Spam"}`)
+	r.archive, _ = n.fetchBackup(t, func() {})
+
+	for _, device := range succeeds[account.View](t, n, r.phone.Token, "GET", "/v1/account", nil).Devices {
+		if device.ID == "laptop" {
+			require.Empty(t, n.refusalCode(t, r.phone.Token, "DELETE", "/v1/account/passkeys/"+device.Passkey, nil))
+		}
+	}
+	require.Empty(t, n.refusalCode(t, testAdminToken, "DELETE", "/v1/users/bob?project=default", nil))
+	require.Empty(t, n.refusalCode(t, r.phone.Token, "DELETE", "/v1/links/"+r.gone.ID, nil))
+	require.Empty(t, n.refusalCode(t, r.host, "DELETE", "/v1/broadcasts/"+r.watch.ID, nil))
+	require.Empty(t, n.refusalCode(t, r.phone.Token, "PUT", "/v1/users/me", `{"blocked":["spam"]}`))
+	require.Empty(t, n.refusalCode(t, r.eve.Token, "GET", "/v1/operators", nil))
+	n.asOperator(t, "DELETE", "/v1/operators/eve", "")
+	return r
+}
+
+func (r *rights) awaitDatabase(t *testing.T, n *testNode) {
+	require.Eventually(t, func() bool {
+		status, _ := n.ask(t, r.phone.Token, "GET", "/v1/account", "")
+		return status == http.StatusOK
+	}, patience(t), 100*time.Millisecond)
+}
+
+// olgaIsHeld checks that the operator who was not removed needs a confirmation, and no more.
+func (r *rights) olgaIsHeld(t *testing.T, n *testNode) {
+	require.Equal(t, "forbidden", r.olga.signsIn(t, n, "/v1/console/sign-in"))
+	refresh := map[string]any{"refresh_token": r.olga.Refresh}
+	require.Equal(t, "signed_out", n.refusalCode(t, "", "POST", "/v1/console/sign-in/refresh", refresh))
+	n.asOperator(t, "PUT", "/v1/operators/olga", `{"role":"administrator"}`)
+	require.Empty(t, r.olga.signsIn(t, n, "/v1/console/sign-in"))
+}
+
+func TestRestoredDatabaseBringsBackNoRightThatANodeKnowsToBeWithdrawn(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		r := withdrawRightsAfterABackup(t)
+		m, err := backup.Verify(bytes.NewReader(r.archive), "")
+		require.NoError(t, err)
+		for i, n := range r.nodes {
+			if stores := n.cfg.Stores(); n.cfg.ID == m.Database.Node {
+				kill(t, n)
+				require.NoError(t, os.RemoveAll(stores.Database().File))
+				_, err := backup.Restore(t.Context(), bytes.NewReader(r.archive), &stores, backup.Parts{Database: true})
+				require.NoError(t, err)
+				r.nodes[i] = runReady(t, n.cfg)
+			}
+		}
+		time.Sleep(15 * time.Second)
+		for _, n := range r.nodes {
+			r.awaitDatabase(t, n)
+			assert.Empty(t, r.phone.signsIn(t, n, "/v1/sign-in"))
+			assert.Equal(t, "no_passkey", r.laptop.signsIn(t, n, "/v1/sign-in"))
+			assert.Equal(t, "no_passkey", r.bob.signsIn(t, n, "/v1/sign-in"))
+			assert.NotContains(t, n.asOperator(t, "GET", "/v1/operators", ""), "Eve")
+			_, links := n.ask(t, r.phone.Token, "GET", "/v1/links", "")
+			assert.Contains(t, links, r.kept.ID)
+			assert.NotContains(t, links, r.gone.ID)
+			_, links = n.ask(t, r.host, "GET", "/v1/broadcasts", "")
+			assert.NotContains(t, links, r.watch.ID)
+			_, me := n.ask(t, r.phone.Token, "GET", "/v1/users/me", "")
+			assert.Contains(t, me, `"blocked":["spam"]`)
+			assert.Equal(t, "no_user", n.refusalCode(t, userToken(t, "spam"), "POST", "/v1/calls", `{"to":["alice"]}`))
+		}
+		r.olgaIsHeld(t, r.nodes[1])
+	})
+}
+
+func TestTotalLossListsWhatComesBackAndHoldsOperators(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		r := withdrawRightsAfterABackup(t)
+		kill(t, r.nodes...)
+		n, said := restoreOnNewMachine(t, r.archive, "us-west", withPasskeys)
+		for _, text := range []string{
+			"2 accounts of users with 3 passkeys", "2 meeting links and 1 links to watch", "meridian operators confirm",
+			"eve (Eve), administrator, 1 passkeys", "olga (Olga)",
+		} {
+			require.Contains(t, said, text)
+		}
+		r.awaitDatabase(t, n)
+		require.Empty(t, r.phone.signsIn(t, n, "/v1/sign-in"))
+		require.Equal(t, "forbidden", r.eve.signsIn(t, n, "/v1/console/sign-in"))
+		require.Equal(t, "unauthorized", n.refusalCode(t, r.eve.Token, "GET", "/v1/operators", nil), "not expired")
+		r.olgaIsHeld(t, n)
+	})
+}
