@@ -144,7 +144,7 @@ console:                     # docs/operations/operators.md; the same on all nod
     user_claim: sub          # the claim that is the operator's ID
 
 recording:                   # docs/apps/recording.md; the same on all nodes
-  storage:                   # one that all nodes reach; without one, each node keeps its recordings in data_dir/recordings
+  storage:                   # one that all nodes reach; without one, two nodes keep each recording in data_dir/recordings
     folder: ""
     key: ""                  # encrypts at rest: openssl rand -hex 32
     s3:

@@ -44,7 +44,7 @@ func (e *eraser) run(ctx context.Context) error {
 		if now := e.calls.Tombstones(); now != tombstones {
 			tombstones, digest = now, now.Digest()
 		}
-		if digest == 0 || digest == done && !recording {
+		if digest == 0 || digest == done && !recording && !recordings.Behind() {
 			continue
 		}
 		var inFiles, inRecordings error

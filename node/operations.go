@@ -108,7 +108,7 @@ func newReporter(l layers, history *usage.Collector, backups *backup.Scheduler) 
 		Cascade: media.cascade, Directory: media.directory, Rooms: media.rooms, Origins: media.origins,
 		DB: l.services.db, Webhooks: l.services.webhooks, Load: l.load, Draining: l.draining, Warnings: l.warnings,
 		Digests: func() status.Digests { return l.settings.get().sharedDigests(l.keys.ofConfig()) },
-		History: history.Encode, Backups: backups.Status,
+		History: history.Encode, Backups: backups.Status, OnlyCopies: l.services.recordings.OnlyCopies,
 	}, l.log)
 }
 

@@ -214,12 +214,18 @@ func TestTrackEgressFromItsWebhookToErasure(t *testing.T) {
 	require.NoError(t, err)
 	_, got := send(http.MethodGet, eu.http()+link)
 	require.Equal(t, want, got)
+	const mirrored = "recordings/.mirrors/EG_*/alice.webm"
+	require.Eventually(t, func() bool {
+		alone := us.status(t).UnmirroredRecordings.Count + eu.status(t).UnmirroredRecordings.Count
+		return len(stored(mirrored)) == 1 && alone == 0
+	}, patience(t), 50*time.Millisecond)
 
 	require.EventuallyWithT(t, func(c *assert.CollectT) { // the event may not count as delivered yet
 		status, receipt := send(http.MethodDelete, eu.http()+"/v1/users/alice")
 		require.Equal(c, http.StatusOK, status, "%s", receipt)
 		require.Contains(c, string(receipt), `"recordings":[],"webhook_events_waiting":0`)
 	}, patience(t), 50*time.Millisecond)
+	require.Empty(t, append(stored(mirrored), stored("recorder/mirrors/*")...))
 	require.Empty(t, append(stored("recordings/*.webm"), stored("recorder/list/*")...))
 	_, list := send(http.MethodGet, eu.http()+"/v1/recordings")
 	require.JSONEq(t, `{"recordings":[]}`, string(list))

@@ -217,7 +217,8 @@ func (l *Log) tellMissing(at time.Time, more int) {
 		if stamp == "" {
 			stamp = l.clock.stamp(at)
 		}
-		e := Entry{Actor: "node:" + string(l.cfg.Node), Action: Lost, Change: fmt.Sprintf("lines=%d", d.missing), Outcome: OK}
+		change := fmt.Sprintf("lines=%d", d.missing)
+		e := Entry{Actor: "node:" + string(l.cfg.Node), Action: Lost, Change: change, Outcome: OK}
 		if l.write(d, l.lineOf(stamp, &e)) {
 			d.missing = 0
 		}
@@ -298,8 +299,8 @@ func (l *Log) lineOf(stamp string, e *Entry) *Line {
 
 // Decode reports false for a text that is no whole line of an audit log.
 func Decode(text []byte) (l Line, ok bool) {
-	ok = bytes.Contains(text, []byte(`"audit"`)) && json.Unmarshal(text, &l) == nil && l.Msg == "audit" && !l.At().IsZero()
-	return l, ok
+	ok = bytes.Contains(text, []byte(`"audit"`)) && json.Unmarshal(text, &l) == nil
+	return l, ok && l.Msg == "audit" && !l.At().IsZero()
 }
 
 func (l *Line) encode() []byte {

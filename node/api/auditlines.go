@@ -29,7 +29,8 @@ func (a *API) readAudit(c *consoleRequest) (any, error) {
 	}
 	page, err := a.deps.ReadAudit(c.Context(), q)
 	if errors.Is(err, audit.ErrNoTable) {
-		return nil, httpapi.New(http.StatusServiceUnavailable, err.Error(), "finish the upgrade: the nodes keep their lines")
+		return nil, httpapi.New(http.StatusServiceUnavailable, err.Error(),
+			"finish the upgrade: the nodes keep their lines")
 	} else if err != nil {
 		a.log.Warn("the audit log cannot be read", "err", err)
 		return nil, httpapi.New(http.StatusServiceUnavailable, "the database with the audit log does not answer",

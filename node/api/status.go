@@ -24,6 +24,15 @@ type Status struct {
 	Redundancy      *Redundancy     `json:"redundancy,omitempty"`       // absent if the node's release does not report it
 	Backups         *Backups        `json:"backups,omitempty"`          // likewise
 	Database        *DatabaseStatus `json:"database,omitempty"`         // absent with PostgreSQL, and before its first use
+
+	// UnmirroredRecordings are the ended ones whose files no other live node has. Absent if there is none.
+	UnmirroredRecordings RecordingCount `json:"unmirrored_recordings,omitzero"`
+}
+
+// RecordingCount is a number of recordings, and their size.
+type RecordingCount struct {
+	Count int   `json:"count"`
+	Bytes int64 `json:"bytes"`
 }
 
 // DatabaseStatus says which nodes have the embedded database.

@@ -70,8 +70,9 @@ var dataFolder = map[string]treatment{
 	"public-address":      anew,                        // The machine may be another one.
 	"webhooks/signer":     anew,                        // Release 0.3 would refuse an archive with it.
 	"recorder/spool":      anew, "recorder/work": anew, // They belong to recordings that have not ended.
-	"recorder/copies": anew, // The nodes that list these recordings send them again.
-	"audit-outbox":    anew, // Its lines are about to reach the database.
+	"recorder/copies":  anew, // The nodes that list these recordings send them again.
+	"recorder/mirrors": anew, // So they do these, with their files.
+	"audit-outbox":     anew, // Its lines are about to reach the database.
 }
 
 // treatmentOf returns the treatment of the table's entry that a path is, or is in.

@@ -141,6 +141,7 @@ func (n *Node) writeData(ctx context.Context, w *writer, m *Manifest, x extent) 
 	}
 	slices.Sort(info.Keys)
 	var samples []string
+	inList := map[string]bool{}
 	expected := false // A recording that this node has completed has files.
 	strangers, err := n.walk(func(how treatment) bool { return how == copied }, func(name string, size int64, content io.Reader) error {
 		if name == webhooksFile && x.Lean {
@@ -152,6 +153,7 @@ func (n *Node) writeData(ctx context.Context, w *writer, m *Manifest, x extent) 
 			}
 			var listed struct{ Recording recording.Recording }
 			content, _ = bytes.NewReader(text), json.Unmarshal(text, &listed) // An entry that cannot be read is kept as it is.
+			inList[listed.Recording.ID] = true
 			if r := &listed.Recording; r.Regions != "" && x.Lean {
 				return nil
 			} else if r.ID != "" && !r.Ended() {
@@ -202,6 +204,10 @@ func (n *Node) writeData(ctx context.Context, w *writer, m *Manifest, x extent) 
 		if err != nil {
 			m.fail("the recordings of node "+string(n.ID), err)
 		}
+		files = slices.DeleteFunc(files, func(e storage.Entry) bool { // The node that lists a recording backs it up.
+			id := recording.MirrorOf(e.Name)
+			return id != "" && !inList[id]
+		})
 		if err := (&storageCopy{own, w, m, &info.Count, entry{section: inRecordings, node: n.ID}}).write(ctx, files, info.Running); err != nil {
 			return err
 		}

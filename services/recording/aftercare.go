@@ -70,7 +70,7 @@ func (s *Service) unfinished() (unannounced []*Recording, left map[mesh.NodeID][
 		case !announced:
 			s.announced[r.ID], unannounced = time.Now(), append(unannounced, r)
 		case s.ended[r.ID] != nil && time.Since(at) >= announcedAfter:
-			next := *r
+			next := *s.ended[r.ID]
 			next.Announcing, next.Request.Webhooks, next.Version = false, nil, r.Version+1
 			s.ended[r.ID] = &next
 			s.records.Put(&next)

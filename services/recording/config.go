@@ -26,7 +26,8 @@ const (
 
 // Config configures recordings. It should be the same on all nodes.
 type Config struct {
-	// Storage keeps the recordings. A configured one is taken to be the same for all nodes. Default: a folder of each node.
+	// Storage keeps the recordings. A configured one is taken to be the same for all nodes. Default: a folder
+	// of each node, with a mirror of each ended recording on one other node.
 	Storage storage.Config
 	// Regions are those whose nodes record, such as the storage's. Default: the node with most of the room's sources records.
 	Regions []mesh.Region

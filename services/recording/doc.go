@@ -17,6 +17,8 @@
 // in for one that is lost (aftercare.go). A tombstone stays until the nodes of all legs confirm it (tombstone.go).
 //
 // A recording that has ended is kept by its last node. The cluster's index leads from an ID or a room to the nodes that have such recordings.
+// Without a shared storage one other node has a mirror of its files (mirror.go, mirrorsend.go). That serves it while
+// its node is gone, and adopts it if the node stays away or has lost it (mirrorreview.go).
 //
 // The recording of a pinned room has its node, its successor and its copies in the room's regions.
 //
@@ -32,12 +34,13 @@
 // # Entry points
 //
 // [New], [Service.Run]; [Service.In] gives the [Scope] that serves a project's requests, on any node; [Service.EraseIn],
-// [Service.DeleteProject] and [Service.Tally] are for the recordings of this node. [Deps] holds the functions of the node.
+// [Service.DeleteProject], [Service.Tally] and [Service.OnlyCopies] are for the recordings of this node.
+// [Deps] holds the functions of the node.
 //
 // # Goroutines
 //
 //   - Run: takes over recordings of silent nodes. Beside it run expire, review, settle, discardTransient,
-//     storeChanges, and those of package storage.
+//     storeChanges, reviewMirrors, sendMirrors, and those of package storage.
 //   - job.run, one per recording of this node: writes all files of its leg twice a second, and waits for the upload and the composer. One more
 //     waits for a live composer, one for the first commit, one reads how far the former leg got,
 //     one copies the earlier legs, and one deletes the old sources of a link.

@@ -37,6 +37,14 @@ func (s *Service) restore() {
 		}
 		s.indexLocked(r.ID)
 	}
+	for _, h := range s.mirror.files.load(s.log) {
+		if s.ownLocked(h.ID) != nil { // The node failed within store.
+			s.mirror.files.remove(h.ID)
+			continue
+		}
+		s.mirror.held[h.ID] = h
+		s.indexLocked(h.ID)
+	}
 	for _, r := range s.copies.load(s.log) {
 		switch own := s.ownLocked(r.ID); {
 		case !r.recent() && len(r.FilesAt) == 0 || own != nil && !r.supersedes(own):
@@ -86,8 +94,23 @@ func (s *Service) store(id string) (err error) {
 	if r == nil {
 		r, to, other = s.records.Get(id), s.copies, s.files
 	}
+	held := s.mirror.held[id]
 	delete(s.dirty, id)
 	s.mu.Unlock()
+	defer func() {
+		if err != nil {
+			s.mu.Lock()
+			s.dirty[id] = true // for the next round of storeChanges
+			s.mu.Unlock()
+		} else if held == nil {
+			s.mirror.files.remove(id)
+		}
+	}()
+	if held != nil { // A recording that changes between the list and the mirrors is always in one of them.
+		if err := s.mirror.files.save(held); err != nil {
+			return err
+		}
+	}
 	if r != nil && r == slot.last {
 		return nil
 	}
@@ -99,11 +122,6 @@ func (s *Service) store(id string) (err error) {
 		to.remove(id)
 	}
 	other.remove(id)
-	if err != nil {
-		s.mu.Lock()
-		s.dirty[id] = true // for the next round of storeChanges
-		s.mu.Unlock()
-	}
 	return err
 }
 

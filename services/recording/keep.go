@@ -27,6 +27,7 @@ const (
 )
 
 func (s *Service) delete(ctx context.Context, id string) *failure {
+	s.adoptNow(ctx, func(h *Recording) bool { return h.ID == id })
 	if problem := s.remove(ctx, id); problem != nil {
 		return problem
 	}
@@ -35,7 +36,7 @@ func (s *Service) delete(ctx context.Context, id string) *failure {
 
 func (s *Service) remove(ctx context.Context, id string) *failure {
 	s.mu.Lock()
-	r := s.findLocked(id)
+	r := cmp.Or(s.findLocked(id), s.standsInLocked(id))
 	s.mu.Unlock()
 	switch {
 	case r == nil:
@@ -59,13 +60,15 @@ type purge struct {
 	User      string `json:",omitempty"` // only the sources of this user; "": all files
 }
 
-// purgeEverywhere purges this node's storage, and that of the nodes which may have recorded earlier legs into their own. One that is away
-// keeps its leg until it returns and gets the tombstone.
+// purgeEverywhere purges this node's storage, its mirrors, and the storages of the nodes which may have recorded
+// earlier legs into their own. One that is away keeps its files until it returns.
 func (s *Service) purgeEverywhere(ctx context.Context, p *purge) error {
-	if p.Recording.Leg == 1 || s.cfg.shared() {
-		return s.purge(ctx, p)
+	nodes, r := s.cluster.Others(), &p.Recording
+	if r.Leg-r.Adoptions == 1 || s.cfg.shared() {
+		mirrors := s.mirrorsOf(r)
+		nodes = slices.DeleteFunc(nodes, func(node mesh.NodeID) bool { return !slices.Contains(mirrors, node) })
 	}
-	for _, result := range s.methods.purge.CallAll(ctx, s.cluster.Others(), p) {
+	for _, result := range s.methods.purge.CallAll(ctx, nodes, p) {
 		if result.Err != nil {
 			return unreachable(result.Err)
 		} else if result.Answer.Problem != nil {
@@ -88,7 +91,8 @@ func (s *Service) purgeForPeer(ctx context.Context, p *purge) (*Recording, *fail
 	return nil, nil
 }
 
-func (s *Service) purge(ctx context.Context, p *purge) error {
+// purgeFiles purges the one place that Recording.Apart names.
+func (s *Service) purgeFiles(ctx context.Context, p *purge) error {
 	r := &p.Recording
 	if p.User != "" {
 		return s.deleteSources(ctx, r, p.User)
@@ -124,12 +128,22 @@ func (s *Service) discardUploads(ctx context.Context, folder string) error {
 
 // deleteOutput deletes the files of an output that are outside the recording's folder and still its own. The claims go last.
 func (s *Service) deleteOutput(ctx context.Context, r *Recording, output int) error {
-	sets := r.claimable(&r.Request.Job.Outputs[output])
-	var all []string // are found before any is removed, since owns may look at them
-	for _, set := range sets {
+	all, err := s.outputFiles(ctx, r, output) // are found before any is removed, since owns may look at them
+	if err == nil {
+		err = s.storeOf(r).Remove(ctx, all...)
+	}
+	if err != nil {
+		return err
+	}
+	return s.release(ctx, r, r.claimable(&r.Request.Job.Outputs[output]))
+}
+
+// outputFiles returns the files of an output that are outside the recording's folder and still its own.
+func (s *Service) outputFiles(ctx context.Context, r *Recording, output int) (all []string, _ error) {
+	for _, set := range r.claimable(&r.Request.Job.Outputs[output]) {
 		own, err := s.owns(ctx, r, output, set)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if !own {
 			continue
@@ -137,14 +151,11 @@ func (s *Service) deleteOutput(ctx context.Context, r *Recording, output int) er
 		names, err := set.stored(ctx, s.storeOf(r))
 		further, problem := s.furtherFiles(ctx, r, output)
 		if err = cmp.Or(err, problem); err != nil {
-			return err
+			return nil, err
 		}
 		all = slices.Concat(all, names, further)
 	}
-	if err := s.storeOf(r).Remove(ctx, all...); err != nil {
-		return err
-	}
-	return s.release(ctx, r, sets)
+	return all, nil
 }
 
 func (s *Service) deleteSources(ctx context.Context, r *Recording, user string) error {
@@ -182,10 +193,13 @@ func (s *Service) expire(ctx context.Context) {
 		listed := map[mesh.Project]int{}
 		for _, r := range own {
 			keep, known := s.keepOf(r.project())
-			listed[r.project()]++
+			if r.Adoptions == 0 { // The loss of a node shortens no list.
+				listed[r.project()]++
+			}
 			switch age := time.Since(r.EndedAt); {
 			case ctx.Err() != nil || !known:
 			case r.Request.Kind.rule() && age > remembered, keep == 0 && listed[r.project()] > maxListed:
+				s.dropMirrors(ctx, r.ID, func(mesh.NodeID) bool { return true })
 				s.forget(r.ID)
 			case keep > 0 && age > keep:
 				_ = s.remove(ctx, r.ID) // it is logged, and tried again
@@ -221,6 +235,7 @@ func (s *Service) expireRecordsLocked() {
 // media files. It returns the recordings that still have something of the user, for the caller to name: those that have not ended, those with
 // other people, and those with a file in a request's bucket, whose credentials are gone. These stay listed, so that the file can be found.
 func (s *Service) EraseIn(ctx context.Context, in mesh.Project, user string) (ids []string, err error) {
+	s.adoptNow(ctx, func(h *Recording) bool { return h.project() == in && slices.Contains(h.users(), user) })
 	s.mu.Lock()
 	found := slices.DeleteFunc(s.allLocked(), func(r *Recording) bool {
 		return r.Node != s.self || r.project() != in || len(r.Users) < maxNamed && !slices.Contains(r.users(), user)

@@ -109,7 +109,7 @@ func (j *job) collectLegs(ctx context.Context, r *Recording) shortfall {
 	return shortfall{}
 }
 
-func (r *Recording) knowsItsLegs() bool { return len(r.Earlier) == r.Leg-1 }
+func (r *Recording) knowsItsLegs() bool { return len(r.Earlier)+r.Adoptions >= r.Leg-1 }
 
 // earlierNodes names the nodes of the earlier legs for a person.
 func (r *Recording) earlierNodes() string {

@@ -34,6 +34,10 @@ type methods struct {
 	hls      *cluster.Method[readRequest, piece]
 	legs     *cluster.Method[legsRequest, legFiles]
 	legFile  *cluster.Method[readRequest, piece]
+
+	holdings   *cluster.Method[holdingsRequest, holdings]
+	mirror     *cluster.Method[mirrorRequest, struct{}]
+	mirrorFile *cluster.Method[readRequest, piece]
 }
 
 type (
@@ -73,6 +77,10 @@ func (s *Service) newMethods(service *cluster.Service) methods {
 		capacity: newQuestion(service, "capacity", briefTimeout, s.capacity),
 		recorded: newQuestion(service, "recorded", briefTimeout, s.recordedHere),
 		list:     newQuestion(service, "list", askTimeout, func(_ context.Context, q *Query) *listing { return s.known(q) }),
+
+		holdings:   cluster.NewMethod(service, "holdings", askTimeout, s.answerHoldings),
+		mirror:     cluster.NewMethod(service, "mirror", mirrorTimeout, s.answerMirror),
+		mirrorFile: cluster.NewMethod(service, "mirror-file", time.Minute, s.readMirrorFile),
 	}
 }
 

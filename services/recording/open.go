@@ -14,7 +14,8 @@ import (
 	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
-// This file reads the outputs of recordings on any node: from the storage if the nodes share it, and otherwise from the recording's node.
+// This file reads the outputs of recordings on any node: from the storage if the nodes share it, and otherwise from the
+// recording's node or its mirror.
 
 const (
 	// A node asks another for at most maxReads pieces of readBytes at once, so that downloads leave the path between them to the media.
@@ -59,7 +60,9 @@ func (r *Recording) serves(o *compose.Output) bool {
 
 func (s *Service) openOf(ctx context.Context, r *Recording, name string) (storage.File, error) {
 	if r.Node != s.self && !s.cfg.shared() {
-		return s.openRemote(ctx, s.methods.read, r.Node, r, name)
+		return askKeepers(ctx, s, r, func(node mesh.NodeID) (storage.File, error) {
+			return s.openRemote(ctx, s.methods.read, node, r, name)
+		})
 	}
 	f, problem := s.openStored(ctx, r, name)
 	if problem != nil {
@@ -134,7 +137,7 @@ func (s *Service) furtherFiles(ctx context.Context, r *Recording, output int) (n
 
 // owns reports whether the files of a set are those that an output of a recording has written.
 func (s *Service) owns(ctx context.Context, r *Recording, output int, set fileSet) (bool, error) {
-	if r.inFolder(set.prefix) {
+	if r.Apart || r.inFolder(set.prefix) {
 		return true, nil
 	}
 	if c, err := s.claimOf(ctx, r, set); err != nil || len(c.files) > 0 || r.Claims {
@@ -225,11 +228,11 @@ func (s *Service) fetch(
 }
 
 func (s *Service) read(ctx context.Context, q *readRequest) *piece {
-	known := s.listKnown(&Query{Project: q.Project, ID: q.ID})
-	if q.ID == "" || len(known) == 0 {
+	r := s.servable(q.Project, q.ID)
+	if r == nil {
 		return &piece{Problem: fail(ErrNotFound, "egress %.80q does not exist", q.ID)}
 	}
-	f, problem := s.openStored(ctx, &known[0], q.Read.Name)
+	f, problem := s.openStored(ctx, r, q.Read.Name)
 	if problem != nil {
 		return &piece{Problem: problem}
 	}

@@ -205,10 +205,13 @@ func (s *Service) awaitsHLS(ctx context.Context, r *Recording, directory, name s
 	return err != nil || slices.Contains(strings.Fields(string(variants)), name)
 }
 
-func (s *Service) loadHLS(ctx context.Context, r *Recording, file string) (data []byte, _ error) {
-	if r.Node != s.self && !s.cfg.shared() {
+func (s *Service) loadHLS(ctx context.Context, r *Recording, file string) ([]byte, error) {
+	if r.Node == s.self || s.cfg.shared() {
+		return s.readStored(ctx, r, file)
+	}
+	return askKeepers(ctx, s, r, func(node mesh.NodeID) (data []byte, _ error) {
 		for {
-			a, err := s.methods.hls.Call(ctx, r.Node, &readRequest{r.project(), r.ID, position{file, int64(len(data))}})
+			a, err := s.methods.hls.Call(ctx, node, &readRequest{r.project(), r.ID, position{file, int64(len(data))}})
 			switch {
 			case err != nil:
 				return nil, unreachable(err)
@@ -219,8 +222,7 @@ func (s *Service) loadHLS(ctx context.Context, r *Recording, file string) (data 
 				return data, nil
 			}
 		}
-	}
-	return s.readStored(ctx, r, file)
+	})
 }
 
 func (s *Service) readStored(ctx context.Context, r *Recording, file string) (data []byte, _ error) {
@@ -241,11 +243,11 @@ func (s *Service) readStored(ctx context.Context, r *Recording, file string) (da
 
 // readHLS answers another node's loadHLS.
 func (s *Service) readHLS(ctx context.Context, q *readRequest) *piece {
-	known := s.listKnown(&Query{Project: q.Project, ID: q.ID})
-	if q.ID == "" || len(known) == 0 || !known[0].publishes(q.Read.Name) {
+	r := s.servable(q.Project, q.ID)
+	if r == nil || !r.publishes(q.Read.Name) {
 		return &piece{Problem: errNoHLS}
 	}
-	data, err := s.readStored(ctx, &known[0], q.Read.Name)
+	data, err := s.readStored(ctx, r, q.Read.Name)
 	if problem, failed := errors.AsType[*failure](err); failed {
 		return &piece{Problem: problem}
 	}

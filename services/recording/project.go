@@ -31,7 +31,12 @@ func folderOf(p mesh.Project) string {
 }
 
 // Folder returns the folder of the recording's legs, from the root of the operator's storage.
-func (r *Recording) Folder() string { return path.Join(folderOf(r.project()), r.ID) }
+func (r *Recording) Folder() string {
+	if r.Apart {
+		return path.Join(folderOf(r.project()), mirrorsFolder, r.ID, r.ID)
+	}
+	return path.Join(folderOf(r.project()), r.ID)
+}
 
 // share is a project's part of a node. It is made when the project first needs it.
 type share struct {
@@ -52,6 +57,9 @@ func (s *Service) shareLocked(p mesh.Project) *share {
 
 // storeOf returns the part of the operator's storage in which a recording's paths are.
 func (s *Service) storeOf(r *Recording) *storage.Store {
+	if r.Apart {
+		return s.root.Below(path.Dir(r.Folder()))
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.shareLocked(r.project()).store
@@ -112,6 +120,12 @@ func (s *Service) abandon(p mesh.Project) {
 		s.records.Withdraw(r.ID)
 		s.indexLocked(r.ID)
 	}
+	var mirrors []string
+	for id, h := range s.mirror.held {
+		if h.project() == p {
+			mirrors = append(mirrors, id)
+		}
+	}
 	if share := s.shares[p]; share != nil {
 		jobs = maps.Clone(share.jobs)
 	}
@@ -122,7 +136,13 @@ func (s *Service) abandon(p mesh.Project) {
 	for j := range jobs {
 		<-j.done
 	}
-	for _, id := range ids { // No job writes these any more.
+	for _, id := range mirrors {
+		s.endTransfer(id)
+		s.mu.Lock()
+		s.forgetMirrorLocked(id)
+		s.mu.Unlock()
+	}
+	for _, id := range append(ids, mirrors...) { // No job writes these any more.
 		_ = s.store(id) // It only removes.
 		_ = os.RemoveAll(s.workDir(id))
 	}

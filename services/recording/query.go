@@ -33,13 +33,17 @@ func (r *Recording) Position() string {
 	return r.CreatedAt.UTC().Format("20060102150405.000000") + r.ID
 }
 
-// List returns at most MaxPage recordings of one project, newest first, without secrets. Of a node that is gone, only those of the last week are there.
+// List returns at most MaxPage recordings of one project, newest first, without secrets. Of a node that is gone, only
+// those of the last week and those with a mirror are there.
 //
 // It asks all nodes only if the query names neither an ID nor a room, or an ID that no live node has.
 func (s *Service) List(ctx context.Context, q Query) []Recording {
 	nodes := s.holders(ctx, &q)
 	list := s.listAt(ctx, nodes, &q)
-	if q.ID != "" && len(list) > 0 && !slices.Contains(nodes, list[0].Node) { // It has just moved.
+	if q.ID == "" || len(list) == 0 || list[0].Ended() && s.away(list[0].Node) {
+		return list
+	}
+	if !slices.Contains(nodes, list[0].Node) { // It has just moved.
 		return s.listAt(ctx, append(slices.Clip(nodes), list[0].Node), &q)
 	}
 	return list
@@ -142,10 +146,15 @@ func (s *Service) known(q *Query) *listing {
 	}
 	s.mu.Lock()
 	if q.ID != "" {
-		add(cmp.Or(s.ownLocked(q.ID), s.records.Get(q.ID)))
+		add(cmp.Or(s.ownLocked(q.ID), s.records.Get(q.ID), s.standsInLocked(q.ID)))
 	} else {
+		for id := range s.mirror.held {
+			if s.records.Get(id) == nil {
+				add(s.standsInLocked(id))
+			}
+		}
 		for _, r := range s.allLocked() {
-			if !r.Ended() || r.Node == s.self || r.deleted() || s.cluster.Gone(r.Node) {
+			if !r.Ended() || r.Node == s.self || r.deleted() || s.cluster.Gone(r.Node) || s.away(r.Node) {
 				add(r)
 			}
 		}

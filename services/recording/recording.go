@@ -79,6 +79,14 @@ type Recording struct {
 	// FilesAt has, in a tombstone, the other nodes whose disks may have something of the recording.
 	FilesAt []mesh.NodeID `json:",omitempty"`
 
+	// These are for an ended recording without a shared storage (mirror.go). They change without a new Version.
+	Mirrors   []mesh.NodeID `json:",omitempty"` // the other nodes whose disks may have its files
+	Revision  int           `json:",omitempty"` // grows with each erasure from its files
+	Adoptions int           `json:",omitempty"` // legs that only mark a change of Node, and are not in Earlier
+	Emptied   bool          `json:",omitempty"` // an erasure has left it no files
+	Apart     bool          `json:",omitempty"` // its files are in mirrorsFolder
+	Partial   bool          `json:",omitempty"` // it is a mirror that lacks files
+
 	// Announcing is set for some seconds after the end. If the node fails meanwhile, the end is announced again.
 	Announcing bool `json:",omitempty"`
 

@@ -94,6 +94,9 @@ func (s *Service) changedLocked(from mesh.NodeID, r, old *Recording) {
 		s.storeSoonLocked(old.ID)
 		return
 	}
+	if r.Ended() {
+		s.endedLocked(r)
+	}
 	if old == nil || r.Leg != old.Leg || r.Node != old.Node || r.State != old.State || r.Ended() {
 		s.storeSoonLocked(r.ID)
 	}
@@ -112,10 +115,14 @@ func (s *Service) changedLocked(from mesh.NodeID, r, old *Recording) {
 	if r.deleted() && (own != nil || from != s.self && old != nil && old.Leg > 1 && !s.cfg.shared()) {
 		s.purgeSoonLocked(before)
 	}
+	adopted := own != nil && own.hasMirror() && own.EndedAt.Equal(r.EndedAt) && r.Node != s.self && !r.deleted()
+	if adopted && !s.cfg.shared() {
+		s.yieldLocked(own, r.Node)
+	}
 	s.releaseLocked(r.ID)
 	s.keepStoppedLocked(before, r)
 	switch ctx := s.ctx; {
-	case r.Node != s.self || r.deleted():
+	case r.Node != s.self || r.deleted() || r.Ended() && s.mirror.held[r.ID] != nil:
 	case own == nil && (s.gone(r) || r.Ended() && !r.recent()): // It was deleted.
 		s.records.Withdraw(r.ID)
 	case r.Ended():
@@ -131,6 +138,7 @@ func (s *Service) changedLocked(from mesh.NodeID, r, old *Recording) {
 func (s *Service) releaseLocked(id string) {
 	if s.ownLocked(id) != nil {
 		s.storeSoonLocked(id)
+		delete(s.mirror.checks, id)
 	}
 	if j := s.jobs[id]; j != nil {
 		j.wake()
@@ -141,10 +149,11 @@ func (s *Service) releaseLocked(id string) {
 	delete(s.crowds, id)
 }
 
-// indexLocked lets other nodes find a recording if it is this node's: by its ID, by its room, and until it ends by its files in buckets of requests.
+// indexLocked lets other nodes find a recording if this node has it: by its ID, by its room, and until it ends by
+// its files in buckets of requests.
 func (s *Service) indexLocked(id string) {
 	var keys []string
-	if r := s.ownLocked(id); r != nil {
+	if r := cmp.Or(s.ownLocked(id), s.mirror.held[id]); r != nil {
 		keys = []string{r.ID, string(r.Request.Room)}
 		for i := range r.Request.Job.Outputs {
 			keys = append(keys, r.bucketKeys(i)...)

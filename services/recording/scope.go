@@ -69,7 +69,12 @@ func (in Scope) UpdateStreams(ctx context.Context, id string, add []compose.Outp
 
 // Delete removes a recording that has ended, with its files in the operator's storage. Those in a request's bucket stay. Errors: those of Stop.
 func (in Scope) Delete(ctx context.Context, id string) error {
-	_, err := askItsNode(ctx, in, in.s.methods.delete, id, &target{id})
+	r, err := in.findForChange(ctx, id)
+	if err == nil {
+		_, err = askKeepers(ctx, in.s, &r, func(node mesh.NodeID) (Recording, error) {
+			return act(ctx, in.s.methods.delete, node, &target{id})
+		})
+	}
 	return err
 }
 
@@ -113,11 +118,17 @@ func (in Scope) findNear(ctx context.Context, id string) (Recording, error) {
 }
 
 func askItsNode[Q any](ctx context.Context, in Scope, m *cluster.Method[Q, outcome], id string, q *Q) (Recording, error) {
-	r, err := in.Find(ctx, id)
-	if err != nil && !in.s.cluster.Quorum() { // The nodes that know it may be out of reach.
-		return r, in.s.noQuorum()
-	} else if err != nil {
+	r, err := in.findForChange(ctx, id)
+	if err != nil {
 		return r, err
 	}
 	return act(ctx, m, r.Node, q)
+}
+
+func (in Scope) findForChange(ctx context.Context, id string) (Recording, error) {
+	r, err := in.Find(ctx, id)
+	if err != nil && !in.s.cluster.Quorum() { // The nodes that know it may be out of reach.
+		return r, in.s.noQuorum()
+	}
+	return r, err
 }

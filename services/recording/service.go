@@ -42,6 +42,7 @@ type Service struct {
 	dirtied   chan struct{}         // has an element when dirty has grown
 	composers chan struct{}         // has an element for each recording that is composed after its end
 	reads     chan struct{}         // has an element for each piece of a file that another node is asked for
+	mirror    mirroring
 	origin    origin
 	outflow   *outflow
 	problem   storageProblem
@@ -82,7 +83,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 		copies: listFiles{dir: filepath.Join(deps.Dir, "copies")}, dirtied: make(chan struct{}, 1), dirty: map[string]bool{}, announced: map[string]time.Time{},
 		purged:    map[purged]bool{},
 		crowds:    map[string][]uint64{},
-		unfetched: map[string]bool{}, outflow: newOutflow(cfg.HLS),
+		unfetched: map[string]bool{}, outflow: newOutflow(cfg.HLS), mirror: newMirroring(deps.Dir),
 	}
 	var err error
 	if s.root, err = storage.Open(s.storage); err != nil {
@@ -91,7 +92,9 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 	s.spool.Renew(s.storage)
 	service := c.Service("recording", limits)
 	s.methods, s.records, s.index = s.newMethods(service), s.newRecords(service), cluster.NewIndex(service, "index", maxKeys)
-	s.restore()
+	if s.restore(); !cfg.shared() {
+		c.Subscribe(s.nodeChanged)
+	}
 	s.metrics = newMetrics(reg, s)
 	return s, nil
 }
@@ -117,6 +120,10 @@ func (s *Service) Run(ctx context.Context) error {
 	s.wg.Go(func() { s.review(ctx) })
 	s.wg.Go(func() { s.settle(ctx) })
 	s.wg.Go(func() { s.discardTransient(ctx) })
+	if !s.cfg.shared() {
+		s.wg.Go(func() { s.reviewMirrors(ctx) })
+		s.wg.Go(func() { s.sendMirrors(ctx) })
+	}
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
 	for began := time.Now(); ctx.Err() == nil; {

@@ -57,7 +57,7 @@ func (s *Service) readers(r *Recording) []mesh.NodeID {
 	if heir := s.heir(r); heir != "" {
 		return []mesh.NodeID{heir}
 	}
-	return nil
+	return r.Mirrors // Its former node may be among them.
 }
 
 // successor is heir for the cluster. A recording that has none stays where it is.
@@ -202,6 +202,7 @@ func (s *Service) handOver(ctx context.Context) {
 
 // HandingOver reports whether a node that drains still has something of a running recording that another node is about
 // to take: the recording itself, the overlap with the next leg, or files that are only on this node's disk.
+// An ephemeral node also waits for the mirrors of its ended recordings.
 func (s *Service) HandingOver() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -212,5 +213,5 @@ func (s *Service) HandingOver() bool {
 			}
 		}
 	}
-	return len(s.unfetched) > 0
+	return len(s.unfetched) > 0 || s.awaitsMirrorsLocked()
 }

@@ -35,8 +35,8 @@ func (s *Service) bury(r *Recording) {
 	_ = s.store(r.ID) // The list's entry is gone in any case.
 }
 
-// tombstoneOf returns the tombstone of an own recording, with the nodes of its earlier legs. Only if one of those is
-// away with its own storage does it have the paths of the outputs, which may name people.
+// tombstoneOf returns the tombstone of an own recording, with its mirrors and the nodes of its earlier legs. Only if
+// one of those nodes is away with its own storage does it have the paths of the outputs, which may name people.
 func (s *Service) tombstoneOf(r *Recording) *Recording {
 	t, nodes := r.tombstone(s.self), slices.Clone(r.Earlier)
 	if !r.knowsItsLegs() {
@@ -50,6 +50,7 @@ func (s *Service) tombstoneOf(r *Recording) *Recording {
 	if !s.cfg.shared() && slices.ContainsFunc(t.FilesAt, func(node mesh.NodeID) bool { return !s.cluster.Alive(node) }) {
 		t.Claims, t.Request.Job.Outputs = r.Claims, r.withoutSecrets().Request.Job.Outputs
 	}
+	t.FilesAt = slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.FilesAt, s.mirrorsOf(r)))))
 	return t
 }
 

@@ -64,7 +64,7 @@ func TestBackup(t *testing.T) {
 	whole()
 
 	t.Log("the node with the database and the recording loses its disk")
-	m.eu.run("the drain warns", "meridian drain --config /etc/meridian/meridian.yaml", "…\nwarning: eu-west-1 has the only copy of the calls database … and of recordings …\n…")
+	m.eu.run("the drain warns", "meridian drain --config /etc/meridian/meridian.yaml", "…\nwarning: eu-west-1 has the only copy of the calls database …\n…")
 	m.eu.loseDisk()
 	r.follow(m.eu.machine, restore)
 	m.together()

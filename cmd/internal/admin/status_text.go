@@ -26,6 +26,9 @@ func printStatus(out io.Writer, s *meshStatus) error {
 	for _, a := range s.PublicAddresses {
 		p("Public address: %s for %s (%s)\n", a.Address, s.Time.Sub(a.Since).Round(time.Second), a.Source)
 	}
+	if r := s.UnmirroredRecordings; r.Count > 0 {
+		p("Recordings that only %s has: %d, %s\n", s.Node, r.Count, sizeText(r.Bytes))
+	}
 	for _, warning := range s.Warnings {
 		p("Warning: %s\n", warning)
 	}

@@ -235,8 +235,8 @@ type File struct {
 	} `yaml:"log"`
 	// The [audit log](../operations/audit.md), which has a line of JSON for each administrative action.
 	Audit struct {
-		// A file that gets a copy of the node's lines. The node opens it again after a rotation. Default: the node's log,
-		// with `"msg":"audit"` and without the names of users.
+		// A file that gets a copy of the node's lines. The node opens it again after a rotation. Default: the
+		// node's log, with `"msg":"audit"` and without the names of users.
 		File string `yaml:"file"`
 		// How long the database keeps a line, at least 1h. Default: for ever.
 		Keep *Duration `yaml:"keep"`

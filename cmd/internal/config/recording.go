@@ -10,7 +10,8 @@ import (
 
 type recordingSection struct {
 	Storage struct {
-		// A directory that all nodes share. It is not used if there is a bucket. Default: each node keeps its own in `data_dir/recordings`.
+		// A directory that all nodes share. It is not used if there is a bucket. Default: two nodes keep each
+		// recording in `data_dir/recordings`.
 		Folder string `yaml:"folder"`
 		// A key that encrypts recordings at rest: 32 bytes as hex or base64. `openssl rand -hex 32` makes one.
 		Key string    `yaml:"key"`

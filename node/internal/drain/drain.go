@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -103,8 +102,8 @@ func (d *Drainer) unmovedData() string {
 	if slices.Equal(d.deps.DB.Status().Copies, []mesh.NodeID{d.cfg.Node}) {
 		what = append(what, "the calls database (in "+d.cfg.DatabaseDir+"; without this node, only connected devices ring)")
 	}
-	if files, _ := os.ReadDir(d.cfg.RecordingsDir); len(files) > 0 { // there is no folder before the first recording
-		what = append(what, "recordings (in "+d.cfg.RecordingsDir+")")
+	if n, _ := d.deps.Recordings.OnlyCopies(); n > 0 {
+		what = append(what, fmt.Sprintf("%d of the recordings (in %s)", n, d.cfg.RecordingsDir))
 	}
 	if len(what) == 0 {
 		return ""

@@ -50,6 +50,8 @@ type ReporterDeps struct {
 	Digests   func() Digests         // of the configuration in force
 	History   func() ([]byte, error) // of this node's load
 	Backups   func() backup.Status
+
+	OnlyCopies func() (recordings int, bytes int64)
 }
 
 // Reporter describes the node and its mesh for the status API and the console.
@@ -83,6 +85,7 @@ func (sr *Reporter) Status(context.Context) api.Status {
 	if d := sr.deps.DB.Status(); d.Leader != "" {
 		s.Database = &api.DatabaseStatus{Leader: d.Leader, Voters: d.Voters, Copies: d.Copies}
 	}
+	s.UnmirroredRecordings.Count, s.UnmirroredRecordings.Bytes = sr.deps.OnlyCopies()
 	for _, l := range sr.deps.Cascade.Links() {
 		s.Links = append(s.Links, sr.linkStatus(l))
 	}

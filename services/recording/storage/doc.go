@@ -11,7 +11,8 @@
 // Writers: NewSpool, Spool.Renew, Spool.Run, Spool.Begin, Upload.Create. A file stays in the spool until it is whole in the storage. If
 // the process is killed, the next Run finishes it. If the machine is lost, Store.Salvage makes whole files of what has arrived.
 //
-// Whole files: Store.Put, Store.PutCached, Store.Create, Store.BeginningWith, Store.Remove. Copies that stay encrypted: Store.OpenStored, Store.PutStored.
+// Whole files: Store.Put, Store.PutCached, Store.Create, Store.BeginningWith, Store.Remove.
+// Copies that stay encrypted: Store.OpenStored, Store.ReadStored, Store.PutStored.
 //
 // Readers: Open, Store.Below, Store.List, Store.Open. To read a growing file, call File.Refresh, which
 // costs the same after ten hours as after ten seconds. Keep one Store for all files, because they share

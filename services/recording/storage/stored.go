@@ -30,3 +30,20 @@ func (s *Store) PutStored(ctx context.Context, name string, r io.Reader, size in
 	}
 	return s.backend.put(ctx, name, r, size, "")
 }
+
+// ReadStored returns at most so many of the bytes that OpenStored would give from an offset on, and the size of all.
+func (s *Store) ReadStored(ctx context.Context, name string, offset, most int64) (_ []byte, size int64, _ error) {
+	if err := CheckName(name); err != nil {
+		return nil, 0, err
+	}
+	src, err := s.backend.open(ctx, name)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer func() { _ = src.Close() }()
+	size, _ = src.state()
+	offset = min(max(offset, 0), size)
+	data := make([]byte, min(most, size-offset))
+	_, err = io.ReadFull(&sourceReader{source: src, at: offset, until: size}, data)
+	return data, size, err
+}
