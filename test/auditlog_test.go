@@ -15,6 +15,9 @@ import (
 func TestAuditLogOutlastsANodeAndItsDisk(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		configs := auditedMachines(t)
+		for i := range configs {
+			configs[i].Calls.DatabaseNode = "" // The first line founds the database.
+		}
 		const earlier = `{"time":"1999-05-04T10:11:12.345678Z","msg":"audit","node":"c","project":"default",` +
 			`"actor":"key:app","action":"participant.remove","object":"room/of-0.4/participant/maria"}` + "\n"
 		require.NoError(t, os.WriteFile(configs[2].AuditFile, []byte(earlier), 0o600))
@@ -27,13 +30,16 @@ func TestAuditLogOutlastsANodeAndItsDisk(t *testing.T) {
 				`{"room":"`+room+`","identity":"maria"}`)
 		}
 		removals := func() string { return b.asOperator(t, http.MethodGet, "/v1/audit?search=participant.remove", "") }
+		require.Eventually(t, func() bool { return b.status(t).Database != nil }, patience(t), time.Second)
 		a.answers(t, http.StatusOK, backend, "PUT /v1/users/maria", `{"name":"M"}`)
 
-		kill(t, a)
+		time.Sleep(time.Minute) // All three become its voters.
+		kill(t, a, b)
 		remove(c, "outage")
 		kill(t, c)
-		a, c = runNode(t, configs[0]), runNode(t, configs[2])
+		a, b, c = runNode(t, configs[0]), runNode(t, configs[1]), runNode(t, configs[2])
 		a.awaitReady(t)
+		b.awaitReady(t)
 		c.awaitReady(t)
 		time.Sleep(20 * time.Second)
 		remove(c, "last")

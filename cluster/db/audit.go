@@ -27,9 +27,6 @@ func NewAuditLog(d *DB, caughtUp func() bool) *AuditLog {
 	return a
 }
 
-// Exists implements audit.Database.
-func (a *AuditLog) Exists() bool { return !a.db.Unplaced() }
-
 // Do implements audit.Database.
 func (a *AuditLog) Do(ctx context.Context, r *audit.Request) (*audit.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)

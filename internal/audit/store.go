@@ -27,8 +27,6 @@ const (
 
 // Database has the audit log of the whole mesh. Each request may be repeated.
 type Database interface {
-	// Exists reports whether the mesh has a database. Lines wait until it has, or somebody reads them.
-	Exists() bool
 	// Do returns ErrNoTable, wrapped, if the database is kept by a release that has no audit log there.
 	Do(context.Context, *Request) (*Response, error)
 }
@@ -82,18 +80,17 @@ func (s *Store) Run(ctx context.Context) error {
 		importAt, expireAt time.Time
 	)
 	for ctx.Err() == nil {
-		var inFile, inDatabase error
 		if !imported && !time.Now().Before(importAt) {
-			inFile = box.turn.Do(ctx, func() error { return s.log.importFile(ctx) })
+			inFile := box.turn.Do(ctx, func() error { return s.log.importFile(ctx) })
 			if imported, importAt = inFile == nil, time.Now().Add(time.Minute); !imported && ctx.Err() == nil {
 				s.log.log.Warn("the lines of audit.file are not copied to the database yet", "err", inFile)
 			}
 		}
-		exists := s.db.Exists()
-		if exists {
-			inDatabase = s.send(ctx)
+		err := s.send(ctx)
+		if ctx.Err() != nil {
+			break
 		}
-		if s.note(inDatabase); !exists || inDatabase != nil {
+		if s.note(err); err != nil {
 			box.sync()
 			wait.For(ctx, sendRetry)
 			continue
@@ -105,7 +102,7 @@ func (s *Store) Run(ctx context.Context) error {
 		wait.For(ctx, sendPause)
 		wait.ForWake(ctx, time.Minute, box.grown)
 	}
-	if s.failure.Load() == nil && s.db.Exists() {
+	if s.failure.Load() == nil {
 		s.catchUp(context.WithoutCancel(ctx))
 	}
 	if box.sync(); imported {

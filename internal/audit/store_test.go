@@ -33,8 +33,6 @@ type table struct {
 	written int
 }
 
-func (*table) Exists() bool { return true }
-
 func (d *table) Do(_ context.Context, r *Request) (*Response, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
