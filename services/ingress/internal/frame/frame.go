@@ -28,6 +28,8 @@ const (
 const (
 	// MaxBitrate is in bits per second.
 	MaxBitrate = 50_000_000
+	// MaxGrossBitrate is what may arrive: media at MaxBitrate, and the headers of its protocol.
+	MaxGrossBitrate = MaxBitrate + MaxBitrate/10
 	// SilenceTimeout is how long a stream may go without media, also before its first.
 	SilenceTimeout = 10 * time.Second
 )

@@ -24,8 +24,9 @@
 // # Units and limits
 //
 // An encoder names its key within handshakeTimeout and maxDialogueBytes, and only maxPending may be that far. A stream ends after
-// silenceTimeout without a frame (HLS: plus two target durations), and above maxBitrate once bitrateBurst is used up. A frame has at most
-// maxFrameBytes, and the queue queueBytes. A track that begins more than probeTime after the other is left out.
+// silenceTimeout without a frame (HLS: plus two target durations), and above frame.MaxGrossBitrate once bitrateBurst is
+// used up. A frame has at most maxFrameBytes, and the queue queueBytes. A track that begins more than probeTime after
+// the other is left out.
 //
 // # References
 //

@@ -234,7 +234,7 @@ func TestEncoderLearnsWhyItsStreamEnds(t *testing.T) {
 		"nothing":          {func(*fakeEncoder) {}, frame.ErrSilent, silenceTimeout},
 		"only its config":  {stream(0, 0), frame.ErrSilent, silenceTimeout},
 		"45 Mbit/s, stall": {stream(45e6, 5*time.Second), frame.ErrSilent, 5*time.Second + silenceTimeout},
-		"100 Mbit/s":       {stream(100e6, time.Minute), frame.ErrBitrate, 3 * time.Second},
+		"100 Mbit/s":       {stream(100e6, time.Minute), frame.ErrBitrate, 3600 * time.Millisecond},
 		"Speex":            {func(e *fakeEncoder) { e.send(tagAudio, 0, []byte{0xb2, 1}) }, frame.ErrCodec, 0},
 		"H.266":            {func(e *fakeEncoder) { e.send(tagVideo, 0, []byte("\x90vvc1..")) }, frame.ErrCodec, 0},
 	} {

@@ -84,7 +84,8 @@ var _ frame.Input = (*stream)(nil)
 func newStream(ctx context.Context) *stream {
 	s := &stream{
 		frames: make(chan frame.Frame, queueFrames), room: semaphore.NewWeighted(queueBytes), ready: make(chan struct{}), closed: make(chan struct{}),
-		bitrate: ratelimit.New(ratelimit.PerSecond(maxBitrate/8, bitrateBurst)), wantVideo: true, wantAudio: true,
+		bitrate:   ratelimit.New(ratelimit.PerSecond(frame.MaxGrossBitrate/8, bitrateBurst)),
+		wantVideo: true, wantAudio: true,
 	}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
 	s.close = sync.OnceFunc(func() {

@@ -91,7 +91,7 @@ func (m *Monitor) Measure(now time.Time) (out Measurement, err error) {
 	switch {
 	case open == 0 && len(m.tracks) > 0:
 		err = errUnpublished
-	case int64(out.Video.Bitrate)+int64(out.Audio.Bitrate) > frame.MaxBitrate:
+	case int64(out.Video.Bitrate)+int64(out.Audio.Bitrate) > frame.MaxGrossBitrate:
 		err = fmt.Errorf("%w: the stream has more than %d Mbit/s: lower the bitrate, and send a file in real time", frame.ErrBitrate, frame.MaxBitrate/1_000_000)
 	case now.Sub(m.heardAt) < frame.SilenceTimeout:
 	case m.began:

@@ -1,0 +1,89 @@
+package input
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/services/ingress/internal/frame"
+)
+
+// The limit is on the media. The headers of a protocol and frameCost come on top of it.
+func TestStreamAtTheBitrateLimitGoesOn(t *testing.T) {
+	const fps = 60
+	play := func(t *testing.T, file bool, bitrate int) error {
+		unit := make([]byte, bitrate/8/fps)
+		return drain(open(t.Context(), func(s *stream) (err error) {
+			s.paced = file
+			err = s.declare(frame.Format{Video: frame.VP8})
+			for at := time.Duration(0); err == nil && at < 10*time.Minute; at += time.Second / fps {
+				if !file {
+					time.Sleep(time.Second / fps)
+					err = s.count(len(unit) * 188 / 184) // as MPEG-TS
+				}
+				if err == nil {
+					err = s.emit(frame.Frame{DTS: at, Units: [][]byte{unit}})
+				}
+			}
+			return err
+		})).err
+	}
+	for name, file := range map[string]bool{"live": false, "file": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				require.NoError(t, play(t, file, 50e6))
+				began := time.Now()
+				require.ErrorContains(t, play(t, file, 60e6), "more than 50 Mbit/s")
+				require.Less(t, time.Since(began), time.Minute)
+			})
+		})
+	}
+}
+
+func TestLargestFrame(t *testing.T) {
+	send := func(t *testing.T, size int) played {
+		handle, results := recorder()
+		e := publish(t, virtualRTMP(t, handle))
+		large := append(bytes.Clone(firstSlice), bytes.Repeat([]byte{1}, size-len(firstSlice))...)
+		for i, tag := range [][]byte{avcConfigTag, avcTag(idr), avcTag(large), avcTag(firstSlice)} {
+			_ = e.SetWriteDeadline(time.Now().Add(time.Second))
+			_ = e.send(tagVideo, time.Duration(i)*time.Second, tag) // fails after a refusal
+		}
+		return <-results
+	}
+	synctest.Test(t, func(t *testing.T) {
+		got := send(t, 10<<20)
+		require.True(t, slices.ContainsFunc(got.video, func(f frame.Frame) bool { return sizeOf(f) == 10<<20 }), got.err)
+		require.ErrorContains(t, send(t, 10<<20+1).err, "a frame has more than 10 MiB")
+	})
+}
+
+func TestLargestPlaylistAndSegment(t *testing.T) {
+	t.Parallel()
+	media := contentOf(t, encode(t, "-f lavfi -i color=s=16x16:d=0.2 -c:v libx264 a.ts"))
+	null := append([]byte{0x47, 0x1f, 0xff, 0x10}, make([]byte, 184)...) // ISO 13818-1 §2.4.3.3
+	padded := append(media, bytes.Repeat(null, 64<<20/len(null)+1)...)
+	pull := func(playlistBytes, segmentBytes int) played {
+		url := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/a.ts" {
+				_, _ = w.Write(padded[:segmentBytes])
+				return
+			}
+			const list = "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#%s\n#EXTINF:0.2,\na.ts\n#EXT-X-ENDLIST\n"
+			_, _ = fmt.Fprintf(w, list, strings.Repeat("x", playlistBytes-len(list)+len("%s")))
+		}))
+		return drain(Pull(t.Context(), url+"/a.m3u8", loopback))
+	}
+	got := pull(4<<20, 64<<20)
+	require.NoError(t, got.err)
+	require.Len(t, got.video, 5)
+	require.ErrorContains(t, pull(4<<20+1, len(media)).err, "the playlist has more than 4194304 bytes")
+	require.ErrorContains(t, pull(100, 64<<20+1).err, "a segment has more than 67108864 bytes")
+}
