@@ -38,9 +38,7 @@ func (r *Reader) Room(ctx context.Context, project mesh.Project, q session.Query
 	}
 	room.Verdicts = in.verdicts(timelines, room.Window)
 	timelines = slices.DeleteFunc(timelines, func(t session.Timeline) bool { return !room.overlaps(t.Began, t.Until) })
-	for _, t := range timelines {
-		room.Sessions = append(room.Sessions, participant(t, &room.Window, maxEvents/len(timelines)))
-	}
+	room.Sessions = participants(timelines, &room.Window)
 	return room, nil
 }
 
@@ -78,7 +76,7 @@ func (r *Reader) Session(ctx context.Context, project mesh.Project, id mesh.Part
 	}
 	d.Verdicts = slices.DeleteFunc(in.verdicts(timelines, d.Window), func(v verdict.Verdict) bool { return v.Session != id && !slices.Contains(v.Affected, id) })
 	d.Session = Measured{
-		Participant: participant(timelines[i], &d.Window, maxEvents),
+		Participant: participants(timelines[i:i+1], &d.Window)[0],
 		Samples:     those(timelines[i].Samples, func(s *session.Sample) bool { return d.overlaps(s.From(), s.At) }),
 	}
 	return d, nil
@@ -112,14 +110,24 @@ func (r reading) verdicts(timelines []session.Timeline, w Window) []verdict.Verd
 	return those(r.judge(timelines), func(v *verdict.Verdict) bool { return w.overlaps(v.From, v.To) })
 }
 
-// participant returns a session with its first events in a window, and notes in the window if it has more.
-func participant(t session.Timeline, w *Window, mostEvents int) Participant {
-	events := those(t.Events, func(e *session.Event) bool { return w.overlaps(e.At, e.End()) })
-	if len(events) > mostEvents {
-		events = events[:mostEvents]
-		w.lack(hintLoud)
+// participants returns sessions with their events in a window. Beyond maxEvents, those with the most keep only their
+// first ones, which it notes in the window.
+func participants(timelines []session.Timeline, w *Window) []Participant {
+	all, byEvents := make([]Participant, len(timelines)), make([]*Participant, len(timelines))
+	for i, t := range timelines {
+		events := those(t.Events, func(e *session.Event) bool { return w.overlaps(e.At, e.End()) })
+		all[i], byEvents[i] = Participant{Summary: summarize(t), Events: events}, &all[i]
 	}
-	return Participant{Summary: summarize(t), Events: events}
+	slices.SortStableFunc(byEvents, func(a, b *Participant) int { return len(a.Events) - len(b.Events) })
+	left := maxEvents
+	for i, p := range byEvents {
+		if share := left / (len(byEvents) - i); len(p.Events) > share {
+			p.Events = p.Events[:share]
+			w.lack(hintLoud)
+		}
+		left -= len(p.Events)
+	}
+	return all
 }
 
 // those returns the elements to keep in a new list, which is never nil.

@@ -189,18 +189,31 @@ func TestLongLivedRoom(t *testing.T) {
 	require.False(t, r.Incomplete)
 }
 
+// Sessions with many events get the share that the others leave.
 func TestEventsAreBounded(t *testing.T) {
-	var d database
-	d.add("loud", 0, 60, func(l *session.Log) {
-		for m := 0.0; m < 60; m += 0.25 {
-			l.Event(session.Event{At: minute(m), Kind: session.Muted})
+	report := func(loud, quiet int) (r *Room, events int) {
+		var d database
+		for i := range maxSessions {
+			d.add(fmt.Sprint("S", i), 0, 50, func(l *session.Log) {
+				for e := range []int{loud, quiet}[i%2] {
+					l.Event(session.Event{At: minute(float64(e) / 4), Kind: session.Muted})
+				}
+			})
 		}
-	})
-	for i := range maxSessions - 1 {
-		d.add(fmt.Sprint("S", i), 1, 2)
+		r, _ = d.room(t, session.Period{}, time.Time{})
+		for _, s := range r.Sessions {
+			events += len(s.Events)
+		}
+		return r, events
 	}
-	r, _ := d.room(t, session.Period{}, time.Time{})
-	require.Len(t, r.Sessions[0].Events, maxEvents/maxSessions)
+	_, others := report(0, 0)
+	const quiet = 20
+	loud := (maxEvents-others)/(maxSessions/2) - quiet
+	r, events := report(loud, quiet)
+	require.Equal(t, maxEvents, events)
+	require.False(t, r.Incomplete)
+	r, events = report(loud+1, quiet)
+	require.Equal(t, maxEvents, events)
 	require.Equal(t, hintLoud, r.Hint)
 }
 
