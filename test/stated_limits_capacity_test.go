@@ -107,6 +107,24 @@ func subscriptions(m *limitMesh) limitTrial {
 	}
 }
 
+// speakers has people speak at once. One more may join, and five are still heard at another node.
+func speakers(m *limitMesh) limitTrial {
+	listener := join(m.t, m.there, "r", "listener", personOptions{silent: true})
+	var people []*person
+	return limitTrial{
+		add: func(i int) error {
+			n, room := onBothNodes(m, i)
+			people = append(people, join(m.t, n, room, fmt.Sprint("p", i), personOptions{}))
+			people[i].level.Store(int32(20 + 4*i)) // each is quieter than the one before
+			return nil
+		},
+		works: func() {
+			time.Sleep(3 * time.Second)
+			listener.gets(m.t, people[:5]...)
+		},
+	}
+}
+
 // roomsOfShop creates rooms with some metadata, at both nodes in turn.
 func roomsOfShop(metadata, count int) func(*limitMesh) limitTrial {
 	return func(m *limitMesh) limitTrial {
@@ -186,6 +204,7 @@ var _ = stateLimits(
 		page: configPage, says: "`rooms.max_participants`", max: 3, cause: "the room is full",
 		config: func(c *node.Config) { c.Rooms.MaxParticipants = 3 }, start: seats(onBothNodes),
 	},
+	statedLimit{page: clientsPage, says: "more than five microphones", max: 5, start: speakers},
 	quotaOf("participants", "Everything that connects", seats(onBothNodes)),
 	quotaOf("rooms", "Open rooms", roomsOfShop(1, 2)),
 	quotaOf("recordings", "Starting and running", recordingsOfShop),

@@ -176,6 +176,21 @@ var _ = stateLimits(
 	parameterOf("hours is not a number from 1 to 2160", 2160, "hours.*2160",
 		"GET /v1/sessions/overview?hours=", justTheNumber),
 	statedLimit{
+		page: "operations/operate.md", says: "for up to 120 seconds", max: 120, cause: "seconds.*120",
+		start: func(m *limitMesh) limitTrial { // The CPU profiler waits in real time, so this takes another profile.
+			return limitTrial{works: func() {}, size: func(n int) error {
+				var profile string
+				began := time.Now()
+				err := m.call(m.here, testAdminToken, fmt.Sprint("GET /debug/pprof/allocs?seconds=", n), nil, &profile)
+				if err == nil {
+					require.GreaterOrEqual(m.t, time.Since(began), time.Duration(n)*time.Second)
+					require.True(m.t, strings.HasPrefix(profile, "\x1f\x8b"), "a profile is compressed by gzip")
+				}
+				return err
+			}}
+		},
+	},
+	statedLimit{
 		page: errorsPage, says: "the request has more than 64 KiB", max: 64 << 10, cause: "64 KiB",
 		start: func(m *limitMesh) limitTrial {
 			return limitTrial{

@@ -23,6 +23,7 @@ type statedLimit struct {
 	patience   time.Duration // that a trial waits by itself
 	config     func(*node.Config)
 	start      func(m *limitMesh) limitTrial
+	shownBy    *packageTest // takes the place of max, cause and start
 }
 
 // limitTrial uses a feature up to its limit. It has either size or add.
@@ -67,7 +68,11 @@ func checkStatedLimits(t *testing.T, large bool) {
 			if !strings.Contains(string(page), limit.says) {
 				t.Errorf("docs/%s does not say %q", limit.page, limit.says)
 			}
-			inVirtualTime(t, limit.check)
+			if limit.shownBy != nil {
+				limit.shownBy.check(t)
+			} else {
+				inVirtualTime(t, limit.check)
+			}
 		})
 	}
 }
