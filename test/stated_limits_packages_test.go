@@ -76,6 +76,8 @@ var _ = stateLimits(
 	shownBy(sessionsPage, "20,000 events", reports, "TestEventsAreBounded", "maxEvents = 20_000"),
 	shownBy(sessionsPage, "each node buffers 64 MiB",
 		"node/internal/journal", "TestFloodLosesTheOldest", "maxQueueBytes = 64 << 20"),
+	shownBy("apps/calls.md", "buffers up to 100,000 calls",
+		"services/calls", "TestEndedCallsThatWaitForTheDatabaseAreBounded", ""),
 	shownBy("apps/webhooks.md", "100,000 events",
 		"services/webhook", "TestQueueIsLimited", "MaxEvents: 100_000,"),
 

@@ -33,14 +33,20 @@ func FuzzMessages(f *testing.F) {
 	})
 }
 
-func takeMessages(t *testing.T, bodies ...string) {
+// newStoppedService returns a service of which nothing runs in the background.
+func newStoppedService(t *testing.T) *Service {
 	node, dir, log := clustertest.New(t).Add("a"), t.TempDir(), slog.New(slog.DiscardHandler)
 	no := func() bool { return false }
 	database := db.New(db.Config{Dir: dir}, db.Deps{Cluster: node.Cluster, Raft: emptyRaft{}, Joined: no}, log)
 	s, err := New(DefaultConfig(), Deps{Cluster: node.Cluster, Database: database, Joined: no, Dir: dir}, log, nil)
 	require.NoError(t, err)
 	node.Start()
-	s.stop() // nothing runs in the background
+	s.stop()
+	return s
+}
+
+func takeMessages(t *testing.T, bodies ...string) {
+	s := newStoppedService(t)
 	for _, body := range bodies {
 		var m struct {
 			notice
