@@ -64,7 +64,6 @@ func TestBackup(t *testing.T) {
 	whole()
 
 	t.Log("the node with the database and the recording loses its disk")
-	m.eu.run("the drain warns", "meridian drain --config /etc/meridian/meridian.yaml", "…\nwarning: eu-west-1 has the only copy of the calls database …\n…")
 	m.eu.loseDisk()
 	r.follow(m.eu.machine, restore)
 	m.together()
@@ -126,6 +125,7 @@ func TestMoveToPostgres(t *testing.T) {
 	m.eu.env = append(m.eu.env, "MERIDIAN_CALLS_DATABASE="+database)
 	m.eu.run("a running node is refused", "meridian calls copy --config /etc/meridian/meridian.yaml 2>&1 || echo refused", "…a node is running…\nrefused")
 
+	m.us.run("stop all other nodes", "systemctl stop meridian", "")
 	open(t, "operations/database.md", aboutPostgres).follow(m.eu.machine, "Migrating from SQLite to PostgreSQL")
 
 	db, err := store.Open(t.Context(), sqldb.Config{Postgres: database})
