@@ -102,7 +102,7 @@ rooms:                       # defaults, which a room's own settings override
 webhooks: []
 
 calls:                       # ringing, presence and history (docs/apps/calls.md); the same on all nodes
-  database: ""               # postgres://user:password@host:5432/meridian; empty: an SQLite file in data_dir of one node
+  database: ""               # postgres://user:password@host:5432/meridian; empty: SQLite, replicated over the nodes
   database_node: ""          # keeps all copies of SQLite in that node's region; empty: any regions
   ring_for: 45s
   rings_per_minute: 120      # users that one user may ring
