@@ -59,9 +59,10 @@ func TestLargestFrame(t *testing.T) {
 		return <-results
 	}
 	synctest.Test(t, func(t *testing.T) {
-		got := send(t, 10<<20)
-		require.True(t, slices.ContainsFunc(got.video, func(f frame.Frame) bool { return sizeOf(f) == 10<<20 }), got.err)
-		require.ErrorContains(t, send(t, 10<<20+1).err, "a frame has more than 10 MiB")
+		largest := 10<<20 - len(avcTag(nil)) // The library limits the message, with its header.
+		got := send(t, largest)
+		require.True(t, slices.ContainsFunc(got.video, func(f frame.Frame) bool { return sizeOf(f) == largest }), got.err)
+		require.ErrorContains(t, send(t, largest+1).err, "exceeds maximum (10485760)")
 	})
 }
 
