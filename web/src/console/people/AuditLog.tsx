@@ -14,7 +14,9 @@ export function AuditLog({ search }: { search: string }) {
   const [pages, setPages] = useState([''])
   const before = pages.at(-1)!
   const answer = useGated(useCallback((token: string, signal: AbortSignal) => (
-    fetchJSON<{ lines: Line[]; next?: string }>(`v1/audit?${new URLSearchParams({ search, before, limit: '50' })}`, token, signal, fetch)
+    fetchJSON<{ lines: Line[]; next?: string }>(
+      `v1/audit?${new URLSearchParams({ search, before, limit: '50' })}`, token, signal, fetch,
+    )
   ), [search, before]), Boolean)
   const { lines, next } = answer.value ?? {}
   const detail = (...texts: string[]) => <small className="console-id"><bdi>{visible(texts.filter(Boolean).join(' · '))}</bdi></small>
