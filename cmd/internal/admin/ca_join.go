@@ -129,8 +129,8 @@ needs no network.`,
 const RevokedFile = "revoked"
 
 func newCARevokeCommand() *cobra.Command {
-	var dir, issuer, token string
-	var nodes, tell []string
+	var dir, nodes, issuer, token string
+	var tell []string
 	cmd := &cobra.Command{
 		Use:   "revoke (--node ID | --issuer FILE | --token ID) [--tell HOST:PORT]",
 		Short: "Revoke a node, an intermediate CA or a join token",
@@ -183,7 +183,7 @@ sent. --tell first adds the entries of that node's list. No list lifts an earlie
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "directory with ca.crt, ca.key and the list")
-	cmd.Flags().StringSliceVar(&nodes, "node", nil, "node ID, or several with commas")
+	cmd.Flags().StringVar(&nodes, "node", "", "node ID, or several with commas")
 	cmd.Flags().StringVar(&issuer, "issuer", "", "file of 'meridian ca issuer', or SHA-256 of its certificate in hex")
 	cmd.Flags().StringVar(&token, "token", "", "ID of a join token (its claim id)")
 	cmd.Flags().StringSliceVar(&tell, "tell", nil, "mesh address of a node to send the list to")
@@ -211,12 +211,9 @@ func sendRevocations(
 }
 
 // revocations converts the flags to at least one revocation, which may be empty.
-func revocations(nodes []string, issuer, token string) (all []pki.Revocation, _ error) {
-	if len(nodes) == 0 {
-		nodes = []string{""}
-	}
-	for _, node := range nodes {
-		one, err := revocation(node, issuer, token)
+func revocations(nodes, issuer, token string) (all []pki.Revocation, _ error) {
+	for node := range strings.SplitSeq(nodes, ",") {
+		one, err := revocation(strings.TrimSpace(node), issuer, token)
 		if err != nil {
 			return nil, err
 		}

@@ -38,6 +38,9 @@ func printStatus(out io.Writer, s *meshStatus) error {
 	if s.Backups != nil {
 		p("Backups: %s\n", backupsText(s.Backups, s.Time))
 	}
+	if d := s.Database; d != nil {
+		p("Database: leader %s, voters %s, copies on %s\n", d.Leader, joinNodes(d.Voters), joinNodes(d.Copies))
+	}
 	leader := string(s.Ownership.Leader)
 	if leader == "" {
 		leader = "none"
@@ -48,9 +51,6 @@ func printStatus(out io.Writer, s *meshStatus) error {
 	}
 	if s.Ownership.Leader == "" {
 		p("Running calls continue. Changes of rooms and projects get 503. A node that starts is not ready until there is a leader.\n")
-	}
-	if d := s.Database; d != nil {
-		p("Database: leader %s, voters %s, copies on %s\n", d.Leader, joinNodes(d.Voters), joinNodes(d.Copies))
 	}
 
 	p("\nNODE\tREGION\tSTATE\tRTT\tPARTICIPANTS\tCPU\tURL\tVERSION\n")

@@ -86,5 +86,8 @@ func holdings(d api.NodeDuties, database db.Status) string {
 	if d.Issuer {
 		all = append(all, "the intermediate CA that admits nodes and renews their certificates")
 	}
+	if last := len(all) - 1; last > 1 {
+		all = []string{strings.Join(all[:last], ", ") + ",", all[last]}
+	}
 	return strings.Join(all, " and ")
 }
