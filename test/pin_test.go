@@ -126,6 +126,8 @@ func TestPinnedRoomStaysInItsRegions(t *testing.T) {
 		us, west, central := nodes[0], nodes[1], nodes[2]
 		ctx := t.Context()
 		time.Sleep(5 * time.Second)
+		us.userGets(t, 200, "first", "PUT", "/v1/users/me", "") // An idle mesh has the heartbeats of its database too.
+		time.Sleep(time.Second)
 		idle := us.packetsFrom(t, west, central)
 
 		_, err := us.roomService().CreateRoom(ctx, &livekit.CreateRoomRequest{Name: "board", Metadata: secret, Tags: pinTags("eu-west, eu-central")})

@@ -59,6 +59,10 @@ func TestCACommands(t *testing.T) {
 		require.Contains(t, out, "no node has the list yet")
 	}
 	require.FileExists(t, filepath.Join(dir, admin.RevokedFile))
+	_, err = run("ca", "revoke", "--dir", dir, "--node", "lost-1, lost-2")
+	require.NoError(t, err)
+	_, err = run("ca", "revoke", "--dir", dir, "--node", "lost-1,A B")
+	require.ErrorContains(t, err, "--node")
 	_, err = run("ca", "revoke", "--dir", dir, "--tell", "nowhere:port")
 	require.ErrorContains(t, err, "host:port")
 }
