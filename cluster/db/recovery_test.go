@@ -52,6 +52,7 @@ func restored(t *testing.T, dump string) string {
 }
 
 func TestSurvivorGoesOnOnceTheOthersAreAccountedFor(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for name, lose := range map[string]func(*testMesh, ...mesh.NodeID){
 		"revoked": (*testMesh).dismiss,
 		"back with empty disks": func(m *testMesh, ids ...mesh.NodeID) {
@@ -77,6 +78,7 @@ func TestSurvivorGoesOnOnceTheOthersAreAccountedFor(t *testing.T) {
 }
 
 func TestEmptyAndLaggingVotersElectNobody(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m := placedMesh(t, "a", "b", "c")
 		m.node("c").kill()
@@ -94,6 +96,7 @@ func TestEmptyAndLaggingVotersElectNobody(t *testing.T) {
 }
 
 func TestSecondOfTwoNodesHasACopy(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for name, disk := range map[string]func(n *testNode, old string) string{
 		"empty": func(n *testNode, _ string) string { return n.mesh.t.TempDir() },
 		"older": func(n *testNode, old string) string { // as after a snapshot of the whole disk, with the same inodes
@@ -131,6 +134,7 @@ func TestSecondOfTwoNodesHasACopy(t *testing.T) {
 }
 
 func TestLostDatabaseIsReplacedOnlyByAnOperator(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m := placedMesh(t, "a", "b", "c")
 		backup := m.leader().rows()
@@ -155,6 +159,7 @@ func TestLostDatabaseIsReplacedOnlyByAnOperator(t *testing.T) {
 }
 
 func TestBackupReplacesNoDatabaseThatIsLeft(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m := placedMesh(t, "a", "b", "c")
 		backup := m.leader().rows()
@@ -205,6 +210,7 @@ func TestOperatorRollsTheDatabaseBack(t *testing.T) {
 }
 
 func TestDamagedCopyIsFetchedAgain(t *testing.T) {
+	testneed.SlowWithRace(t)
 	garble := func(t *testing.T, name string, from int) {
 		data, err := os.ReadFile(name)
 		require.NoError(t, err)
@@ -232,6 +238,7 @@ func TestDamagedCopyIsFetchedAgain(t *testing.T) {
 }
 
 func TestLeaderWithAFullDisk(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for name, ids := range map[string][]mesh.NodeID{"of three": {"b", "c"}, "alone": nil} {
 		t.Run(name, func(t *testing.T) {
 			dir := testneed.Disk(t, "size=400m")
@@ -262,6 +269,7 @@ func TestLeaderWithAFullDisk(t *testing.T) {
 }
 
 func TestMigrationReachesAVoterThatIsDown(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m := placedMesh(t, "a", "b", "c")
 		m.awaitCopies("a", "b", "c")
@@ -299,6 +307,7 @@ func undoAdditions(t *testing.T, file *sql.DB) {
 }
 
 func TestOnlyTheLastLeadersFileCountsAsWhole(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m := placedMesh(t, "a", "b", "c")
 		first := m.leader()

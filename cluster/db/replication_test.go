@@ -20,6 +20,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/test/support/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 func TestEachNodeInTurnIsLostWithItsDisk(t *testing.T) {
@@ -95,6 +96,7 @@ func TestLeaderThatIsCutOffAnswersNothingOutdated(t *testing.T) {
 // Writers append words to one list, while a seed chooses what happens to a minority of the nodes. Each answer must
 // extend every answer that was given before it was asked for.
 func TestNothingAcknowledgedIsLost(t *testing.T) {
+	testneed.SlowWithRace(t)
 	seeds, _ := strconv.ParseUint(cmp.Or(os.Getenv("MERIDIAN_SEEDS"), "3"), 10, 32)
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { underFaults(t, rand.New(rand.NewPCG(seed, 0))) })
@@ -199,6 +201,7 @@ func (n *testNode) has(text string) (found bool) {
 }
 
 func TestErasedRowsLeaveTheLogs(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m := placedMesh(t, "a", "b", "c")
 		erase := func(text string) {
@@ -242,6 +245,7 @@ func TestSpareNodeTakesTheSeatOfALostOne(t *testing.T) {
 }
 
 func TestDatabaseOutlastsTheReplacementOfAllItsNodes(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m := newMesh(t)
 		m.net.Ephemeral = []mesh.NodeID{"a", "b", "c", "d", "e", "f"}
@@ -270,6 +274,7 @@ func TestDatabaseOutlastsTheReplacementOfAllItsNodes(t *testing.T) {
 }
 
 func TestDatabasesOfOneMeshStayInTheirRegions(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m := newMesh(t)
 		m.net.Regions = map[mesh.NodeID]mesh.Region{"a": "us", "b": "eu", "c": "eu", "d": "eu"}

@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/test/support/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // earlierFile returns a folder with a file as release 0.4 writes it.
@@ -62,6 +63,7 @@ func TestSingleFileIsReplicatedAfterTheLastUpgrade(t *testing.T) {
 }
 
 func TestSingleFileThatLacksACheckpointIsRefused(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m, since := newMesh(t), time.Now().UTC()
 		m.record(Placement{Host: host{"a", since}, Checkpoint: 7, Had: true})
@@ -71,6 +73,7 @@ func TestSingleFileThatLacksACheckpointIsRefused(t *testing.T) {
 }
 
 func TestInterimFileBecomesTheDatabase(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m := newMesh(t)
 		m.record(Placement{Interim: host{"c", time.Now().UTC()}})
