@@ -32,7 +32,7 @@ func (v *revival) editRow(t *dumpTable, row []byte) ([]byte, error) {
 	if json.Unmarshal(row, &values) != nil || len(values) != len(t.Columns) || min(atPeople, atRecord) < 0 ||
 		json.Unmarshal(values[atPeople], &people) != nil || json.Unmarshal(values[atRecord], &record) != nil ||
 		json.Unmarshal([]byte(record), &a) != nil {
-		return row, nil // Nobody signs in to such an account.
+		return row, nil //nolint:nilerr // Nobody signs in to such an account.
 	}
 	if people != account.Operators {
 		v.users, v.passkeys = v.users+1, v.passkeys+len(a.Passkeys)

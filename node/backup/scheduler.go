@@ -159,7 +159,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 		if !takesPart || !s.schedule.OnNodes {
 			s.dropLeftovers()
 		}
-		if !takesPart || s.service.deps.Mesh() == "" || s.schedule.OnNodes && !(s.mayKeep() && s.allKnowLean()) {
+		if !takesPart || s.service.deps.Mesh() == "" || s.schedule.OnNodes && (!s.mayKeep() || !s.allKnowLean()) {
 			continue
 		}
 		// The local view comes first, since an update asks the leader.

@@ -70,7 +70,7 @@ func TestLargestPlaylistAndSegment(t *testing.T) {
 	t.Parallel()
 	media := contentOf(t, encode(t, "-f lavfi -i color=s=16x16:d=0.2 -c:v libx264 a.ts"))
 	null := append([]byte{0x47, 0x1f, 0xff, 0x10}, make([]byte, 184)...) // ISO 13818-1 §2.4.3.3
-	padded := append(media, bytes.Repeat(null, 64<<20/len(null)+1)...)
+	padded := slices.Concat(media, bytes.Repeat(null, 64<<20/len(null)+1))
 	pull := func(playlistBytes, segmentBytes int) played {
 		url := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/a.ts" {
