@@ -56,7 +56,8 @@ func TestIngressesAreValidatedAsByLiveKit(t *testing.T) {
 		if got == nil {
 			valid++
 		} else if len(info.Video.GetOptions().GetLayers()) < 2 && info.ParticipantIdentity != "" && info.GetEnableTranscoding() { // Of several problems, any may be named.
-			require.Equal(t, want.Error(), describe(got))
+			text, _, _ := strings.Cut(describe(got), ": a side has at most") // Meridian adds the limit.
+			require.Equal(t, want.Error(), text)
 		}
 	}
 	require.Greater(t, valid, 2000)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/services/ingress/internal/frame"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // The limit is on the media. The headers of a protocol and frameCost come on top of it.
@@ -67,7 +68,7 @@ func TestLargestFrame(t *testing.T) {
 }
 
 func TestLargestPlaylistAndSegment(t *testing.T) {
-	t.Parallel()
+	testneed.WithoutRace(t)
 	media := contentOf(t, encode(t, "-f lavfi -i color=s=16x16:d=0.2 -c:v libx264 a.ts"))
 	null := append([]byte{0x47, 0x1f, 0xff, 0x10}, make([]byte, 184)...) // ISO 13818-1 §2.4.3.3
 	padded := slices.Concat(media, bytes.Repeat(null, 64<<20/len(null)+1))
