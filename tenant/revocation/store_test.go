@@ -186,7 +186,7 @@ func TestUncommittedRevocationsReachTheTable(t *testing.T) {
 			}
 			n := c.startWithTable(by, false)
 			n.table.Join(c.raft)
-			time.Sleep(time.Second)
+			time.Sleep(5 * time.Second) // What a partner has sent is committed at the store's next attempt.
 			require.NoError(t, n.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Second)), "an earlier time changes nothing")
 			n.stop()
 			old.stop()
