@@ -100,6 +100,7 @@ func TestNotifyAliveRefusesImpostors(t *testing.T) {
 	require.NoError(t, err)
 	var logged testlog.Log
 	d := delegate{&Gossip{metrics: m, log: logged.Logger()}}
+	d.g.self.Store(new(info("self")))
 	meta, err := encodeMeta(info("a"))
 	require.NoError(t, err)
 	ip := net.IPv4(10, 0, 0, 1)
