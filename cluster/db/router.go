@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster"
@@ -53,6 +54,17 @@ func elsewhere(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, errNotCaughtUp) || errors.Is(err, cluster.ErrDown)
 }
 
+// tells ranks errors by what they say of the cause: a node is silent, it does not lead, or more.
+func tells(err error) int {
+	switch {
+	case errors.Is(err, cluster.ErrDown):
+		return 0
+	case strings.HasSuffix(err.Error(), raft.ErrNotLeader.Error()): // Another node's error arrives as text.
+		return 1
+	}
+	return 2
+}
+
 // Do executes a request, which must bear a repetition. It founds the database if the mesh has none.
 func (r *Router[Q, A]) Do(ctx context.Context, q *Q) (*A, error) {
 	d := r.db
@@ -69,13 +81,13 @@ func (r *Router[Q, A]) Do(ctx context.Context, q *Q) (*A, error) {
 		return nil, fmt.Errorf("no node of its regions (%s) answers", d.cfg.Regions)
 	}
 	var until time.Time
-	var told error // by a node that has answered, which knows more than that the leader is silent
+	var told error // the latest of those that tell most
 	for node, attempt := first, 0; ; attempt++ {
 		out, again, err := r.ask(ctx, node, q)
 		if err == nil {
 			return out, nil
 		}
-		if told == nil || !errors.Is(err, cluster.ErrDown) && ctx.Err() == nil {
+		if told == nil || tells(err) >= max(tells(told), 1) && ctx.Err() == nil {
 			told = err
 		}
 		if attempt == 0 {
