@@ -40,6 +40,7 @@ mesh:                        # connections to other nodes: one UDP port, mutual 
 http:                        # for clients, applications and scrapers
   listen: ""                 # default with tls: port 443, without: 7880
   url: ""                    # how clients reach this node, such as wss://us-east-1.example.org, or ws://{public}:7880 for the found address; default: the first of acme.domains, or this node's name in dns.zone
+  shared_url: ""             # leads to several nodes, and begins the URLs that are handed out; default: from dns.zone
   tls:                       # browsers allow camera and microphone only on pages served over TLS
     mode: acme               # acme: certificates from a certificate authority; files: your own; plain: a proxy in front does TLS (docs/operations/proxies.md)
     cert: ""                 # mode files: the certificate chain (PEM); reloaded when it changes
@@ -166,7 +167,7 @@ recording:                   # docs/apps/recording.md; the same on all nodes
   keep: 0                    # a recording's files after its end, such as 30d; 0: for ever
   webhook_networks: []       # private networks in which the webhooks of an egress request, and its streams and buckets, may be
   hls:                       # live HLS for a CDN (docs/apps/hls.md)
-    url: ""                  # the CDN's base URL; empty: that of the node which takes the request
+    url: ""                  # the CDN's base URL; empty: http.shared_url, else http.url
     origin: node             # what the CDN fetches from: node, or bucket for that of storage
     renditions: [720, 360, 180] # heights below the size that a request asks for
     max_mbps: 500            # what a node serves
@@ -175,7 +176,7 @@ ingress:                     # encoders and cameras (docs/apps/ingress.md); a li
   rtmp: ""                   # such as 0.0.0.0:1935
   rtmps: ""                  # such as 0.0.0.0:1936, with the certificate of http.tls
   srt: ""                    # such as 0.0.0.0:9000 (UDP)
-  host: ""                   # in the URLs for encoders; default: dns.zone, else the host of http.url
+  host: ""                   # in the URLs for encoders; default: dns.zone, else the host of http.shared_url or http.url
   networks: []               # private networks from which further projects may pull URLs
 
 limits:                      # a second; 0: no limit. Joins above a limit wait up to 4 s, then they are refused. Ten seconds' worth may come at once

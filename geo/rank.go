@@ -77,6 +77,9 @@ const (
 	// roomReach is how much farther than its nearest edge a client goes for a room. Each packet that it loses costs its round trip.
 	roomReach = 40 * time.Millisecond
 
+	// asNear is how much worse than the first edge another may be, and still count as equally good.
+	asNear = 20 * time.Millisecond
+
 	tierFull     = 1
 	tierDraining = 2
 )
@@ -117,6 +120,12 @@ func Best(q Query, edges []Edge) (_ RankedEdge, ok bool) {
 		return RankedEdge{}, false
 	}
 	return best.ranked(), true
+}
+
+// AsGood reports whether an edge serves the client about as well as the first of its ranking.
+func (q *Query) AsGood(e, first *RankedEdge) bool {
+	return e.ID == first.ID || !e.Draining && e.Load < 1 && e.Score <= first.Score+asNear &&
+		(e.Region == q.Region) == (first.Region == q.Region) // a region that was chosen for the client stands alone
 }
 
 // ranking is what all edges of one query have in common.

@@ -38,6 +38,7 @@ func encodeMovedMeta(n mesh.NodeInfo, moved netip.AddrPort) ([]byte, error) {
 	b, err := proto.Marshal(&gossippb.NodeMeta{
 		Version: metaVersion,
 		NodeId:  string(n.ID), Region: string(n.Region), Zone: n.Zone, ClientUrl: n.ClientURL,
+		SharedUrl: n.SharedURL, RegionNames: n.RegionNames,
 		Latitude: float32(n.Latitude), Longitude: float32(n.Longitude),
 		Load: &gossippb.Load{
 			Cpu: float32(n.Load.CPU), EgressBitrate: n.Load.EgressBitrate,
@@ -73,6 +74,7 @@ func decodeMeta(b []byte) (mesh.NodeInfo, error) {
 	}
 	n := mesh.NodeInfo{
 		ID: mesh.NodeID(m.NodeId), Region: mesh.Region(m.Region), Zone: m.Zone, ClientURL: m.ClientUrl,
+		SharedURL: m.SharedUrl, RegionNames: m.RegionNames,
 		Latitude: float64(m.Latitude), Longitude: float64(m.Longitude),
 		Load: mesh.Load{
 			CPU: float64(m.GetLoad().GetCpu()), EgressBitrate: m.GetLoad().GetEgressBitrate(),
@@ -119,6 +121,9 @@ func checkInfo(n mesh.NodeInfo) error {
 	}
 	if err := checkURL(n.ClientURL); err != nil {
 		bad("client URL: %w", err)
+	}
+	if err := checkURL(n.SharedURL); err != nil {
+		bad("shared URL: %w", err)
 	}
 	for _, f := range []struct {
 		name, value string
@@ -176,6 +181,7 @@ func longest(n mesh.NodeInfo) (name string, size int) {
 		{"region", string(n.Region)},
 		{"zone", n.Zone},
 		{"client URL", n.ClientURL},
+		{"shared URL", n.SharedURL},
 		{"software version", n.Version},
 		{"Raft cluster", n.RaftCluster},
 	} {

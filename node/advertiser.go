@@ -51,13 +51,19 @@ func (ad *advertiser) followAddress() {
 	}
 }
 
-// publishURL publishes the URL for clients by gossip, or an empty one while the node has no valid certificate, for example at its first start.
+// publishURL publishes the URLs for clients by gossip. The node's own is empty while it has no valid certificate, for
+// example at its first start.
 func (ad *advertiser) publishURL() {
 	url := ad.address.clientURL()
+	shared, regionNames := ad.cfg.sharedURL(url, func(host string) bool {
+		return ad.certificate == nil || ad.certificate.Covers(host)
+	})
 	if ad.certificate != nil && ad.certificate.Problem() != "" {
 		url = ""
 	}
-	ad.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.ClientURL = url })
+	ad.gossip.UpdateSelf(func(self *mesh.NodeInfo) {
+		self.ClientURL, self.SharedURL, self.RegionNames = url, shared, regionNames
+	})
 }
 
 // meshAddress returns the address at which other nodes are told to reach this one.

@@ -143,6 +143,9 @@ type HTTPConfig struct {
 	// and the first domain of the certificate, or else this node's name in DNSConfig.Zone. The host {public} stands for the public address
 	// that the node finds.
 	ClientURL string
+	// SharedURL leads to this node and to others, and begins the URLs that the mesh hands out. Default: ClientURL with
+	// DNSConfig.Zone as its host, if the certificate has that name.
+	SharedURL string
 	// TLS configures the certificate that clients see.
 	TLS TLSConfig
 	// TrustedProxies are the proxies whose X-Forwarded-For header is used.
@@ -357,7 +360,7 @@ func (c *HTTPConfig) validate() error {
 	case u.Hostname() == "" || u.Hostname() == "0.0.0.0" || u.Hostname() == "::":
 		errs = append(errs, errors.New("http.url: set the URL at which clients reach this node, such as wss://fra1.example.org"))
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, c.validateSharedURL())...)
 }
 
 // clientURL returns the URL for clients as far as the configuration tells it. A running node has publicAddress.clientURL.

@@ -24,6 +24,8 @@ type entryLayer struct {
 	admitter *admission.Admitter
 	joiner   *testingJoiner
 	handoff  *drain.Handoff
+
+	redirector *admission.Redirector
 	// tokenRevoked is for every part that verifies tokens, and also notes the use of their API keys.
 	tokenRevoked func(*token.Claims) bool
 
@@ -67,7 +69,7 @@ func newEntryLayer(
 	rooms := bridge.NewIngress(bridge.IngressDeps{
 		Gossip: m.gossip, Cluster: m.cluster, Raft: m.raft, Webhooks: s.webhooks, Load: p.load, Pins: media.pins,
 		ClientURL: m.address.clientURL, Certificate: names.certificate, Codecs: p.codecs.Enabled,
-		Region: p.cfg.Region, Host: p.cfg.Ingress.Host, Zone: p.cfg.DNS.Zone,
+		Host: p.cfg.Ingress.Host, Zone: p.cfg.DNS.Zone,
 	}, p.log)
 	ingresses, err := ingress.New(p.cfg.Ingress, ingress.Deps{
 		Cluster: m.cluster, Store: m.raft.Store(),
@@ -91,7 +93,8 @@ func newEntryLayer(
 	}).ServerDeps(), p.log, p.reg)
 	handoff.Use(signalling, whipServer)
 	return &entryLayer{
-		gate: gate, throttle: throttle, access: access, admitter: admitter, handoff: handoff, tokenRevoked: revoked,
+		gate: gate, throttle: throttle, access: access, admitter: admitter, handoff: handoff,
+		redirector: redirector, tokenRevoked: revoked,
 		joiner: joiner, agents: workers, ingresses: ingresses, signal: signalling, whip: whipServer,
 	}, nil
 }

@@ -98,7 +98,7 @@ func newHTTPServer(l layers, server *api.API) (*httpServer, error) {
 		page.ServeHTTP(w, r)
 	})
 	srv := &http.Server{
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		Handler: l.entry.redirector.SharedURLs(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			l.proxies.Note(r)
 			if misdirected(w, r) || l.services.readiness.RefusedUntilCaughtUp(w, r) {
 				return
@@ -113,7 +113,7 @@ func newHTTPServer(l layers, server *api.API) (*httpServer, error) {
 			default:
 				mux.ServeHTTP(w, r)
 			}
-		}),
+		})),
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    maxHeaderBytes,

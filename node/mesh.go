@@ -126,7 +126,7 @@ func newGossip(p *process, network *meshnet.Network, at *publicAddress, incarnat
 	v4, v6 := cfg.publicAddrs(at.offered()...)
 	g, err := gossip.New(gc, network, mesh.NodeInfo{
 		ID: cfg.ID, Region: cfg.Region, Zone: cfg.Zone, MeshAddr: cfg.Mesh.advertise(), ClientURL: at.clientURL(),
-		Latitude: cfg.Latitude, Longitude: cfg.Longitude, Version: cfg.Version,
+		SharedURL: cfg.HTTP.SharedURL, Latitude: cfg.Latitude, Longitude: cfg.Longitude, Version: cfg.Version,
 		IPv4: v4, IPv6: v6, NameServer: cfg.DNS.Listen.IsValid(),
 		Load:      mesh.Load{Capacity: uint32(min(cfg.Limits.Participants, math.MaxInt32))},
 		Ephemeral: cfg.Ephemeral, Issuer: cfg.Mesh.IssuerFile != "", Incarnation: incarnation, Protocol: mesh.Protocol,

@@ -93,7 +93,7 @@ func newProcess(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*proce
 func (p *process) admissionConfig() admission.Config {
 	return admission.Config{
 		Node: p.cfg.ID, Region: p.cfg.Region, Limits: p.cfg.Limits, NoAutoCreate: p.cfg.Rooms.NoAutoCreate,
-		MaxClients: p.cfg.sfu().MaxEndpoints, Emulated: p.cfg.Host != nil,
+		Zone: p.cfg.DNS.Zone, MaxClients: p.cfg.sfu().MaxEndpoints, Emulated: p.cfg.Host != nil,
 	}
 }
 

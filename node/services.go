@@ -130,8 +130,10 @@ func newServiceLayer(p *process, m *meshLayer, media *mediaLayer, names *nameLay
 		webhooks: webhooks, joins: joins, reloader: reloader, shared: shared, readiness: readiness,
 		db: database, sessions: sessions, meter: usage, recordings: recordings, calls: callService,
 		timelineStorage: storage, recordingBridge: recordingBridge, callBridge: callBridge, auditStore: auditStore,
-		broadcasts: &api.Broadcasts{Service: broadcasts, Hosts: callService.IsHost, URLs: watched.URLs},
-		eraser:     &eraser{log: p.log, audit: p.audit, calls: callService, recordings: recordings, webhooks: webhooks},
+		broadcasts: &api.Broadcasts{
+			Service: broadcasts, Hosts: callService.IsHost, URLs: watched.URLs, LinkURL: watched.LinkURL,
+		},
+		eraser: &eraser{log: p.log, audit: p.audit, calls: callService, recordings: recordings, webhooks: webhooks},
 		timelines: bridge.NewTimelines(bridge.TimelinesDeps{
 			Cluster: m.cluster, Rooms: media.rooms, DB: database, Sessions: sessions, Pins: media.pins,
 			Stored: p.cfg.Sessions.Store,

@@ -27,7 +27,8 @@ type TLSConfig struct {
 	Mode string
 	// Read returns the certificate chain and key as PEM, for TLSFiles. It is called every 10 s.
 	Read func() (certPEM, keyPEM []byte, err error)
-	// ACME is for TLSACME. Domains defaults to the host of HTTPConfig.ClientURL and DNSConfig.Zone, Dir to "acme" in DataDir.
+	// ACME is for TLSACME. Domains defaults to DNSConfig.Zone and the hosts of HTTPConfig's URLs, Dir to "acme" in
+	// DataDir.
 	ACME certificate.ACME
 	// Wildcard makes the nodes share one certificate for DNSConfig.Zone and the names in it, with TLSACME.
 	Wildcard bool
@@ -76,6 +77,10 @@ func (c *Config) withURLs() Config {
 		}
 		if d.DNS.Zone != "" {
 			t.ACME.Domains = append(t.ACME.Domains, d.DNS.Zone)
+		}
+		u, err := url.Parse(d.HTTP.SharedURL)
+		if err == nil && u.Host != "" && !slices.Contains(t.ACME.Domains, u.Hostname()) {
+			t.ACME.Domains = append(t.ACME.Domains, u.Hostname())
 		}
 	}
 	if t.ACME.Dir == "" {

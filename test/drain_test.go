@@ -105,6 +105,11 @@ func TestDrainMovesClients(t *testing.T) {
 
 // balancer forwards connections to the first node that is ready, like a load balancer or a DNS name with health checks.
 func balancer(t *testing.T, nodes []*testNode) (url string) {
+	return balancerOf(t, func() []*testNode { return nodes })
+}
+
+// balancerOf is balancer for nodes that change.
+func balancerOf(t *testing.T, current func() []*testNode) (url string) {
 	host := testbubble.NewHost(t)
 	l, err := host.ListenTCP(0)
 	require.NoError(t, err)
@@ -115,6 +120,7 @@ func balancer(t *testing.T, nodes []*testNode) (url string) {
 			if err != nil {
 				return
 			}
+			nodes := current()
 			i := slices.IndexFunc(nodes, func(n *testNode) bool { return len(n.NotReady()) == 0 })
 			if i < 0 {
 				_ = c.Close()

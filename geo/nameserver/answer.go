@@ -95,8 +95,8 @@ func (s *Server) fill(m *dns.Msg, q dns.Question, name string, client netip.Pref
 		a, aaaa = v.nearest("")
 	case ok:
 		a, aaaa = addresses(node)
-	case v.region(mesh.Region(label)):
-		a, aaaa = v.nearest(mesh.Region(label))
+	case v.regions(label) != "":
+		a, aaaa = v.nearest(v.regions(label))
 	default:
 		return false
 	}

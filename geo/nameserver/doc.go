@@ -1,8 +1,8 @@
 // Package nameserver is the mesh's own authoritative DNS server. It answers the name of a zone with the edges nearest to the
 // client, for clients that know only a host name.
 //
-//	call.example.org             A, AAAA   the nearest edge, and others equally near
-//	us-east.call.example.org     A, AAAA   the same within one region
+//	call.example.org             A, AAAA   the nearest edge, and others equally near or else a spare
+//	us-east.call.example.org     A, AAAA   the same within one region, or several: us-east--us-west
 //	us-east-1.call.example.org   A, AAAA   one node
 //	call.example.org             NS, SOA   the name servers, each by its own name, in the zone or in Config.ServerDomain
 //	_acme-challenge.….           TXT       challenges of a certificate authority (Deps.TXT)

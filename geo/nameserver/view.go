@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,7 +15,6 @@ import (
 const (
 	maxAddresses   = 3
 	maxNameServers = 8
-	asNear         = 20 * time.Millisecond // edges within this distance from the best one are equally good answers
 )
 
 // view is the state of the mesh for answering one client.
@@ -64,16 +64,26 @@ func (v view) node(id mesh.NodeID) (mesh.NodeInfo, bool) {
 	return mesh.NodeInfo{}, false
 }
 
-func (v view) region(r mesh.Region) bool {
-	return slices.ContainsFunc(v.edges, func(e geo.Edge) bool { return e.Region == r })
+// regions returns the regions that a label stands for: one, or several joined by mesh.RegionSeparator. It is empty if
+// none of them has a node.
+func (v view) regions(label string) mesh.Pin {
+	for _, pin := range []mesh.Pin{mesh.Pin(label), mesh.Pin(strings.ReplaceAll(label, mesh.RegionSeparator, ","))} {
+		if slices.ContainsFunc(v.edges, func(e geo.Edge) bool { return pin.Allows(e.Region) }) {
+			return pin
+		}
+	}
+	return ""
 }
 
-// nearest returns the addresses of the best edge and of those equally near, in one region or in all. Resolvers shuffle addresses,
-// so a much worse edge would get the same share of clients. Clients that have only IPv4 get the best edge with an IPv4 address.
-func (v view) nearest(region mesh.Region) (a, aaaa []netip.Addr) {
+// nearest returns the addresses of the best edge and of those equally near, in some regions or in all. Clients that
+// have only IPv4 get the best edge with an IPv4 address.
+//
+// An edge that stands alone gets a spare, because a client whose node fails has only the addresses in its cache.
+// Resolvers shuffle addresses, so the spare gets as many clients: it must be a node that forwards them to their edge.
+func (v view) nearest(regions mesh.Pin) (a, aaaa []netip.Addr) {
 	edges := v.edges
 	unfit := func(e geo.Edge) bool {
-		return region != "" && e.Region != region || !e.IPv4.IsValid() && !e.IPv6.IsValid()
+		return !regions.Allows(e.Region) || !e.IPv4.IsValid() && !e.IPv6.IsValid()
 	}
 	if slices.ContainsFunc(edges, unfit) {
 		edges = slices.DeleteFunc(slices.Clone(edges), unfit)
@@ -85,16 +95,14 @@ func (v view) nearest(region mesh.Region) (a, aaaa []netip.Addr) {
 		}
 	}
 	ranked := geo.Rank(v.query, edges)
-	for i, e := range ranked {
-		good := i == 0 || i < maxAddresses && !e.Draining && e.Load < 1 && e.Score <= ranked[0].Score+asNear &&
-			(e.Region == v.query.Region) == (ranked[0].Region == v.query.Region) // a region that was chosen for the client stands alone
-		if !good && len(a) > 0 {
-			break
-		}
-		if e.IPv4.IsValid() {
+	for i := range ranked {
+		e := &ranked[i]
+		good := i < maxAddresses && v.query.AsGood(e, &ranked[0])
+		spare := e.SharedURL != "" && !e.Draining
+		if e.IPv4.IsValid() && (good || len(a) == 0 || len(a) == 1 && spare) {
 			a = append(a, e.IPv4)
 		}
-		if good && e.IPv6.IsValid() {
+		if e.IPv6.IsValid() && (good || len(aaaa) == 1 && spare) {
 			aaaa = append(aaaa, e.IPv6)
 		}
 	}

@@ -17,7 +17,10 @@ type NodeInfo struct {
 	Zone   string // failure domain inside the region; may be empty
 
 	MeshAddr  netip.AddrPort // UDP address and port for other nodes
-	ClientURL string         // base URL clients connect to: ws://host:port or wss://host[:port]
+	ClientURL string         // base URL of this node alone: ws://host:port or wss://host[:port]
+
+	SharedURL   string // base URL that leads to this node and to others; may be empty. See URLs.
+	RegionNames bool   // SharedURL has the name of the mesh's zone, and the names of regions in it work too
 
 	IPv4, IPv6 netip.Addr // addresses for clients, published in DNS; each may be unset
 	NameServer bool       // answers DNS for the mesh's zone

@@ -45,10 +45,22 @@ type stub struct {
 
 func newStub() *stub {
 	return &stub{edges: []RankedEdge{
-		{Node: "eu-west-1", Region: "eu-west", ClientURL: "wss://eu.example", Distance: 463.6, ExpectedRTT: 12345 * time.Microsecond, Load: 0.25},
-		{Node: "eu-west-2", Region: "eu-west", ClientURL: "wss://eu2.example", Distance: 463.6, ExpectedRTT: 12345 * time.Microsecond, Load: 0.5},
-		{Node: "us-east-1", Region: "us-east", ClientURL: "ws://us.example:7880", Distance: 5570, ExpectedRTT: 94 * time.Millisecond, Load: 0.1},
-		{Node: "ap-south-1", Region: "ap-south", ClientURL: "wss://ap.example", Distance: -1, Draining: true},
+		{
+			Node: "eu-west-1", Region: "eu-west", URL: "wss://eu.example", ClientURL: "wss://eu.example",
+			Distance: 463.6, ExpectedRTT: 12345 * time.Microsecond, Load: 0.25,
+		},
+		{
+			Node: "eu-west-2", Region: "eu-west", URL: "wss://eu2.example", ClientURL: "wss://eu2.example",
+			Distance: 463.6, ExpectedRTT: 12345 * time.Microsecond, Load: 0.5,
+		},
+		{
+			Node: "us-east-1", Region: "us-east", URL: "ws://us.example:7880", ClientURL: "ws://us.example:7880",
+			Distance: 5570, ExpectedRTT: 94 * time.Millisecond, Load: 0.1,
+		},
+		{
+			Node: "ap-south-1", Region: "ap-south", URL: "wss://ap.example", ClientURL: "wss://ap.example",
+			Distance: -1, Draining: true,
+		},
 	}}
 }
 

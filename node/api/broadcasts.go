@@ -31,6 +31,8 @@ type Broadcasts struct {
 	Hosts func(context.Context, *token.Claims) bool
 	// URLs returns the client URL of this node, and then those of a few others.
 	URLs func() []string
+	// LinkURL returns the beginning of the links to a room.
+	LinkURL func(mesh.RoomName) string
 }
 
 // broadcastJSON is a link for its host.
@@ -201,7 +203,7 @@ func (a *API) withdrawBroadcast(c *participantCall) (int, any, error) {
 }
 
 func (a *API) describeBroadcast(s *broadcast.Status) *broadcastJSON {
-	l, base, playlist := s.Link, httpURL(a.deps.Broadcasts.URLs()[0]), s.Playlist
+	l, base, playlist := s.Link, a.deps.Broadcasts.LinkURL(s.Link.Room), s.Playlist
 	if strings.HasPrefix(playlist, "/") {
 		playlist = base + playlist
 	}
@@ -236,7 +238,7 @@ func (a *API) forViewer(do func(http.ResponseWriter, *http.Request, *broadcast.S
 func (a *API) showToViewer(w http.ResponseWriter, _ *http.Request, s *broadcast.Status) error {
 	out := watchJSON{Title: s.Link.Title, State: s.State, WebRTC: s.Free, HLSURL: s.Playlist, NoHLS: s.HLSProblem != "" && s.Playlist == "", Sample: s.Sample}
 	for _, u := range a.deps.Broadcasts.URLs() {
-		out.Nodes = append(out.Nodes, httpURL(u))
+		out.Nodes = append(out.Nodes, mesh.HTTPURL(u))
 	}
 	w.Header().Set("Cache-Control", watchCaching)
 	httpapi.WriteJSON(w, http.StatusOK, out)

@@ -136,7 +136,8 @@ type ClientPlace struct {
 type RankedEdge struct {
 	Node        mesh.NodeID
 	Region      mesh.Region
-	ClientURL   string        // ws:// or wss://
+	URL         string        // for SDKs, from mesh.URLs
+	ClientURL   string        // of this node alone
 	Distance    float64       // kilometres; negative when unknown
 	ExpectedRTT time.Duration // 0 when unknown
 	Load        float64       // 0 to 1

@@ -6,7 +6,6 @@ import (
 	"math"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/httpapi"
@@ -27,8 +26,8 @@ type Edges struct {
 type Edge struct {
 	Node          mesh.NodeID `json:"node"`
 	Region        mesh.Region `json:"region"`
-	URL           string      `json:"url"`                   // for LiveKit client SDKs: ws:// or wss://
-	HTTP          string      `json:"http"`                  // the same server as http:// or https://
+	URL           string      `json:"url"`                   // for LiveKit client SDKs; it outlives the node (mesh.URLs)
+	HTTP          string      `json:"http"`                  // this node alone, for measuring it: http:// or https://
 	DistanceKM    *float64    `json:"distance_km,omitempty"` // absent if the client's location is unknown
 	ExpectedRTTMs *float64    `json:"expected_rtt_ms,omitempty"`
 	Load          float64     `json:"load"` // 0 to 1
@@ -165,7 +164,7 @@ func edgesOf(list EdgeList) []Edge {
 	edges := make([]Edge, 0, len(list.Edges))
 	for _, e := range list.Edges {
 		out := Edge{
-			Node: e.Node, Region: e.Region, URL: e.ClientURL, HTTP: httpURL(e.ClientURL),
+			Node: e.Node, Region: e.Region, URL: e.URL, HTTP: mesh.HTTPURL(e.ClientURL),
 			Load: round(e.Load, 1000), Draining: e.Draining, Probe: e.Probe, Score: e.Score,
 		}
 		if e.Probe {
@@ -194,14 +193,6 @@ func round(x, steps float64) float64 {
 
 // inMs returns a duration in milliseconds, with one decimal.
 func inMs(d time.Duration) float64 { return round(float64(d)/float64(time.Millisecond), 10) }
-
-// httpURL converts ws:// to http:// and wss:// to https://.
-func httpURL(clientURL string) string {
-	if rest, ok := strings.CutPrefix(clientURL, "ws"); ok {
-		return "http" + rest
-	}
-	return clientURL
-}
 
 // regionsBody is the answer of GET /settings/regions.
 type regionsBody struct {
@@ -259,7 +250,7 @@ func (a *API) regions(w http.ResponseWriter, r *http.Request) {
 		}
 		seen[e.Region] = true
 		metres := int64(max(0, round(e.Distance, 1)*1000))
-		body.Regions = append(body.Regions, region{Region: e.Region, URL: e.ClientURL, Distance: strconv.FormatInt(metres, 10)})
+		body.Regions = append(body.Regions, region{Region: e.Region, URL: e.URL, Distance: strconv.FormatInt(metres, 10)})
 	}
 	w.Header().Set("Cache-Control", "private, max-age=30")
 	httpapi.WriteJSON(w, http.StatusOK, body)

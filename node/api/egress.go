@@ -18,8 +18,8 @@ import (
 // Recorder is an optional part of Rooms: without it, the methods and routes for recordings are unimplemented.
 type Recorder interface {
 	Recordings() Recordings
-	// ClientURL returns the base URL of a node of the mesh, or "".
-	ClientURL(node mesh.NodeID) string
+	// LinkURL is mesh.URLs.Link.
+	LinkURL(preferred mesh.NodeID, pin mesh.Pin) string
 }
 
 // projectRecorder is an optional part of Recorder, whose own Recordings are those of the default project. Without it, no other project records.
@@ -68,16 +68,16 @@ func auditEgress[M interface{ GetEgressId() string }](m M) (object, change strin
 // projectRecordings is all that a handler has of a Recorder. The recordings of other projects do not exist in it.
 type projectRecordings struct {
 	Recordings
-	clientURL func(mesh.NodeID) string
+	linkURL func(mesh.NodeID, mesh.Pin) string
 }
 
 func recordingsOf(rooms Rooms, in mesh.Project) (projectRecordings, error) {
 	recorder, records := rooms.(Recorder)
 	switch projects, knowsProjects := rooms.(projectRecorder); {
 	case records && knowsProjects:
-		return projectRecordings{projects.RecordingsOf(in), recorder.ClientURL}, nil
+		return projectRecordings{projects.RecordingsOf(in), recorder.LinkURL}, nil
 	case records && in == mesh.DefaultProject:
-		return projectRecordings{recorder.Recordings(), recorder.ClientURL}, nil
+		return projectRecordings{recorder.Recordings(), recorder.LinkURL}, nil
 	}
 	return projectRecordings{}, twirpError("unimplemented", "this server does not record rooms")
 }

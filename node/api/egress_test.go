@@ -28,8 +28,8 @@ type recordedRooms struct {
 	started []recording.Request
 }
 
-func (f *recordedRooms) Recordings() Recordings     { return fakeRecordings{f} }
-func (*recordedRooms) ClientURL(mesh.NodeID) string { return "wss://a.example.org" }
+func (f *recordedRooms) Recordings() Recordings             { return fakeRecordings{f} }
+func (*recordedRooms) LinkURL(mesh.NodeID, mesh.Pin) string { return "https://a.example.org" }
 
 type fakeRecordings struct{ *recordedRooms }
 

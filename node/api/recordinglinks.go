@@ -46,9 +46,9 @@ type recordingFiles interface {
 
 var _ recordingFiles = recording.Scope{}
 
-// links makes links that lead to a node. Without its URL, or without a key, there are none.
+// links makes links that begin with a base URL. Without that, or without a key, there are none.
 type links struct {
-	node, key, secret string
+	base, key, secret string
 	expires           time.Time
 }
 
@@ -56,10 +56,10 @@ func linkExpiry() time.Time { return time.Now().Truncate(fileLinkPeriod).Add(2 *
 
 // to returns the link to a file of a recording.
 func (l links) to(r *recording.Recording, name string) string {
-	if l.node == "" || l.secret == "" {
+	if l.base == "" || l.secret == "" {
 		return ""
 	}
-	base, expires := "http"+strings.TrimPrefix(l.node, "ws")+recordingsPath+"/"+r.ID, strconv.FormatInt(l.expires.Unix(), 10)
+	base, expires := l.base+recordingsPath+"/"+r.ID, strconv.FormatInt(l.expires.Unix(), 10)
 	if name == r.Playable() {
 		return base + "/file?" + url.Values{"key": {l.key}, "expires": {expires}, "signature": {signFile(l.secret, r.ID, expires)}}.Encode()
 	}
@@ -73,10 +73,11 @@ func signFile(secret, id, expires string) string {
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// WithLinks returns a recording whose results in the mesh's storage have links as their locations. They lead to the node with the given client URL,
-// and are signed with an API key. The results of older releases keep the locations that these have announced.
+// WithLinks returns a recording whose results in the mesh's storage have links as their locations. They begin
+// with base, and are signed with an API key.
+// The results of older releases keep the locations that these have announced.
 // For another project than the default one, such a result has no location until it has a link.
-func WithLinks(r recording.Recording, node, key, secret string, expires time.Time) recording.Recording {
+func WithLinks(r recording.Recording, base, key, secret string, expires time.Time) recording.Recording {
 	r.Results = slices.Clone(r.Results)
 	outputs := r.Request.Job.Outputs
 	for i := range r.Results {
@@ -84,7 +85,7 @@ func WithLinks(r recording.Recording, node, key, secret string, expires time.Tim
 			r.Results[i].Location = ""
 		}
 		if names := r.Stored(i); len(names) > 0 && r.Claims {
-			r.Results[i].Location = cmp.Or(links{node, key, secret, expires}.to(&r, names[0]), r.Results[i].Location)
+			r.Results[i].Location = cmp.Or(links{base, key, secret, expires}.to(&r, names[0]), r.Results[i].Location)
 		}
 	}
 	return r
@@ -104,7 +105,7 @@ func linkedResults(ctx context.Context, all projectRecordings, r recording.Recor
 		return r
 	}
 	key, secret := signer()
-	return WithLinks(r, all.clientURL(r.Node), key, secret, linkExpiry())
+	return WithLinks(r, all.linkURL(r.Node, r.Regions), key, secret, linkExpiry())
 }
 
 // recordingFile serves a file of a recording to the bearer of a link.

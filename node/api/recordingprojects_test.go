@@ -160,7 +160,7 @@ func TestLinkOpensOnlyTheRecordingsOfItsKeysProject(t *testing.T) {
 	signed := func(id, key, secret string) string {
 		r := complete
 		r.ID = id
-		return links{"wss://a.example.org", key, secret, linkExpiry()}.to(&r, r.Playable())
+		return links{"https://a.example.org", key, secret, linkExpiry()}.to(&r, r.Playable())
 	}
 	require.Equal(t, http.StatusOK, x.fetch(signed("EG_default", testKey, ofDefault)))
 	require.Equal(t, http.StatusNotFound, x.fetch(signed("EG_default", x.key, x.secret)))
@@ -187,9 +187,9 @@ func TestProjectGetsLinksInPlaceOfTheOperatorsLocations(t *testing.T) {
 
 	r := recording.Recording{Claims: true, Results: []compose.Result{{Location: "/srv/empty.mp4"}, {Location: "s3://own/x.mp4"}, {Location: "rtmp://h/a"}}}
 	r.Request.Job.Outputs = []compose.Output{{Format: compose.MP4}, {Format: compose.MP4, Store: &storage.Config{}}, {Format: compose.RTMP}}
-	require.Equal(t, r.Results, WithLinks(r, "wss://a.example.org", x.key, x.secret, linkExpiry()).Results, "the default project is the operator's")
+	require.Equal(t, r.Results, WithLinks(r, "https://a.example.org", x.key, x.secret, linkExpiry()).Results, "the default project is the operator's")
 	r.Request.Room = mesh.Project("shop").Room("r")
-	require.Equal(t, []compose.Result{{}, r.Results[1], r.Results[2]}, WithLinks(r, "wss://a.example.org", x.key, x.secret, linkExpiry()).Results)
+	require.Equal(t, []compose.Result{{}, r.Results[1], r.Results[2]}, WithLinks(r, "https://a.example.org", x.key, x.secret, linkExpiry()).Results)
 }
 
 func TestProjectAtItsLimitOfRecordingsGets429(t *testing.T) {

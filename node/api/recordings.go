@@ -301,7 +301,7 @@ func (a *API) describeRecording(c *participantCall, r *recording.Recording) reco
 		out.Size += result.Size
 	}
 	key, secret := a.deps.Keys().SignerFor(c.claims.Project, c.claims.APIKey)
-	l := links{c.recordings.clientURL(r.Node), key, secret, linkExpiry()}
+	l := links{c.recordings.linkURL(r.Node, r.Regions), key, secret, linkExpiry()}
 	if r.Playable() != "" {
 		out.URL = l.to(r, r.Playable())
 	}

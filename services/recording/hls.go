@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"net/url"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -89,10 +88,7 @@ func (s *Service) publishAt(r *Recording) {
 	if job.Renditions == nil && job.Fragmented() {
 		job.Renditions = c.Renditions
 	}
-	base, members := c.URL, s.cluster.Members()
-	if i := slices.IndexFunc(members, func(m mesh.NodeInfo) bool { return m.ID == s.self }); base == "" && i >= 0 {
-		base = strings.Replace(members[i].ClientURL, "ws", "http", 1)
-	}
+	base := cmp.Or(c.URL, mesh.URLs(s.cluster.Members()).Link(s.self, r.Regions))
 	for i := range job.Outputs {
 		switch o := &job.Outputs[i]; {
 		case !servedByNodes(o):

@@ -72,6 +72,7 @@ func (f *File) NodeConfig() (node.Config, error) {
 
 	h := &cfg.HTTP
 	h.ClientURL, h.AdminToken = strings.TrimSuffix(f.HTTP.URL, "/"), f.HTTP.AdminToken
+	h.SharedURL = strings.TrimSuffix(f.HTTP.SharedURL, "/")
 	h.OpenStatus, h.OpenTokens, h.AllowFakeAddress = f.HTTP.OpenStatus, f.HTTP.OpenTokens, f.HTTP.AllowFakeAddress
 	set(&h.Metrics, f.HTTP.Metrics)
 	f.listeners(&cfg, fail)

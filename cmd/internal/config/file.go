@@ -89,6 +89,10 @@ type File struct {
 		// that the node finds. Default: from the first of `http.tls.acme.domains`, else this node's name in `dns.zone`, else `http.listen`, else
 		// the public address.
 		URL string `yaml:"url"`
+		// A URL that leads to this node and to others, such as a load balancer's. [The URLs that the mesh hands
+		// out](../operations/configure.md#shared-url) begin with it. Default: `http.url` with `dns.zone` as its host,
+		// if the certificate has that name.
+		SharedURL string `yaml:"shared_url"`
 		// The addresses or networks of proxies whose `X-Forwarded-For` header the node trusts, such as `10.0.0.0/8`.
 		TrustedProxies []string `yaml:"trusted_proxies"`
 		// The token for the console, `/v1/status`, `/v1/mesh`, `/v1/usage`, `/v1/sessions`, `/v1/projects`, `/v1/drain`, `/v1/reload`, `/v1/config`, `/v1/examine` and `/debug`, with at

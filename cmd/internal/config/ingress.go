@@ -14,7 +14,7 @@ type ingressSection struct {
 	// The UDP address and port for encoders that push SRT, such as `0.0.0.0:9000`. Default: none, which is off.
 	SRT string `yaml:"srt"`
 	// The host in the URLs that encoders get. With a name that leads to all nodes, an encoder uses its nearest edge. Default: `dns.zone`, else the
-	// host of `http.url`.
+	// host of `http.shared_url` or `http.url`.
 	Host string `yaml:"host"`
 	// Networks from which URLs may be pulled, such as `10.20.0.0/16`. Public addresses need no entry, nor do private ones
 	// for the project `default`. Loopback and link-local addresses always need one.

@@ -27,7 +27,8 @@ type tlsSection struct {
 	// An address and port at which the node redirects plain HTTP to `https://`. Default: port 80 with the challenge `http-01`, else none.
 	Redirect string `yaml:"redirect"`
 	ACME     struct {
-		// The names in the certificate, with this node's own name first. Default: the host of `http.url`, and `dns.zone`.
+		// The names in the certificate, with this node's own name first. Default: `dns.zone`, and the hosts of `http.url`
+		// and `http.shared_url`.
 		Domains []string `yaml:"domains"`
 		// An address for authorities that send a mail before a certificate expires. Let's Encrypt sends none.
 		Email string `yaml:"email"`

@@ -41,7 +41,8 @@ type recordingSection struct {
 	// be private, but not loopback or link-local.
 	WebhookNetworks []string `yaml:"webhook_networks"`
 	HLS             struct {
-		// The base URL of the CDN in front of live HLS, such as `https://cdn.example.org`. Default: the URL of the node that takes the request.
+		// The base URL of the CDN in front of live HLS, such as `https://cdn.example.org`. Default:
+		// `http.shared_url`, else `http.url`.
 		URL string `yaml:"url"`
 		// What the CDN fetches from: `node` for any node, or `bucket` for the bucket of `recording.storage`.
 		Origin string `yaml:"origin"`

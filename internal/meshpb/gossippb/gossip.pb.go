@@ -72,7 +72,11 @@ type NodeMeta struct {
 	// The node's disk ends with it, so others are preferred as voters.
 	Ephemeral bool `protobuf:"varint,23,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
 	// Grows when others have to know what a node can do. A node below 2, which is release 0.4, is refused.
-	Protocol      uint32 `protobuf:"varint,24,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Protocol uint32 `protobuf:"varint,24,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// Like client_url, but it leads to other nodes too. May be empty.
+	SharedUrl string `protobuf:"bytes,25,opt,name=shared_url,json=sharedUrl,proto3" json:"shared_url,omitempty"`
+	// shared_url has the name of the mesh's zone, and the node's certificate covers the names in it.
+	RegionNames   bool `protobuf:"varint,26,opt,name=region_names,json=regionNames,proto3" json:"region_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -273,6 +277,20 @@ func (x *NodeMeta) GetProtocol() uint32 {
 		return x.Protocol
 	}
 	return 0
+}
+
+func (x *NodeMeta) GetSharedUrl() string {
+	if x != nil {
+		return x.SharedUrl
+	}
+	return ""
+}
+
+func (x *NodeMeta) GetRegionNames() bool {
+	if x != nil {
+		return x.RegionNames
+	}
+	return false
 }
 
 // Load is a node's load, reported by itself.
@@ -511,7 +529,7 @@ var File_meridian_gossip_v1_gossip_proto protoreflect.FileDescriptor
 
 const file_meridian_gossip_v1_gossip_proto_rawDesc = "" +
 	"\n" +
-	"\x1fmeridian/gossip/v1/gossip.proto\x12\x12meridian.gossip.v1\"\xe6\x05\n" +
+	"\x1fmeridian/gossip/v1/gossip.proto\x12\x12meridian.gossip.v1\"\xa8\x06\n" +
 	"\bNodeMeta\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x16\n" +
@@ -540,7 +558,10 @@ const file_meridian_gossip_v1_gossip_proto_rawDesc = "" +
 	"\n" +
 	"moved_port\x18\x16 \x01(\rR\tmovedPort\x12\x1c\n" +
 	"\tephemeral\x18\x17 \x01(\bR\tephemeral\x12\x1a\n" +
-	"\bprotocol\x18\x18 \x01(\rR\bprotocol\"\xb1\x01\n" +
+	"\bprotocol\x18\x18 \x01(\rR\bprotocol\x12\x1d\n" +
+	"\n" +
+	"shared_url\x18\x19 \x01(\tR\tsharedUrl\x12!\n" +
+	"\fregion_names\x18\x1a \x01(\bR\vregionNames\"\xb1\x01\n" +
 	"\x04Load\x12\x10\n" +
 	"\x03cpu\x18\x01 \x01(\x02R\x03cpu\x12%\n" +
 	"\x0eegress_bitrate\x18\x02 \x01(\x04R\regressBitrate\x12\"\n" +

@@ -34,6 +34,9 @@ func (a *Admitter) Join(ctx context.Context, req signal.JoinRequest) (s signal.S
 	if s, err := a.resumeSession(ctx, &j.req); s != nil || err != nil {
 		return s, err
 	}
+	if err := a.deps.Redirector.passOnToEdge(ctx, &j.req); err != nil {
+		return nil, err
+	}
 	defer j.unreserve()
 	if err := j.advance(ctx, stepCapacity); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 type Config struct {
 	Node         mesh.NodeID
 	Region       mesh.Region
+	Zone         string // dns.zone; may be empty
 	Limits       limits.Config
 	MaxClients   int  // that the node's media can serve, whatever Limits say
 	NoAutoCreate bool // a join opens a room only with the grant roomCreate, or for a call

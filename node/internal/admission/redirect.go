@@ -15,8 +15,13 @@ import (
 	"github.com/meridian-sfu/meridian/sfu/signal"
 )
 
-// edgeFailedKey is the context key that marks a resume which the client's own edge has not accepted.
-type edgeFailedKey struct{}
+// failedEdgesKey is the context key of the edges that have not accepted a WebSocket.
+type failedEdgesKey struct{}
+
+func failedEdges(ctx context.Context) []mesh.NodeID {
+	failed, _ := ctx.Value(failedEdgesKey{}).([]mesh.NodeID)
+	return failed
+}
 
 // RedirectorDeps has what NewRedirector builds on.
 type RedirectorDeps struct {
@@ -106,12 +111,19 @@ func (rd *Redirector) noTarget(req signal.JoinRequest) error {
 // client, this node serves it.
 func (rd *Redirector) passOnIfMoved(ctx context.Context, req signal.JoinRequest) error {
 	edge := req.Claims.Edge
-	if edge == "" || edge == rd.cfg.Node || drain.Forwarded(ctx) || ctx.Value(edgeFailedKey{}) != nil {
+	if edge == "" || edge == rd.cfg.Node || drain.Forwarded(ctx) || slices.Contains(failedEdges(ctx), edge) {
 		return nil
 	}
+	return rd.tryEdge(edge)
+}
+
+// tryEdge returns the error by which a WebSocket is forwarded to an edge. If that does not accept it, its admission on
+// this node begins again.
+func (rd *Redirector) tryEdge(edge mesh.NodeID) error {
 	return &signal.HandoffError{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !rd.deps.Handoff.TryProxy(edge, w, r) {
-			rd.deps.Handoff.ServeHere(w, r.WithContext(context.WithValue(r.Context(), edgeFailedKey{}, true)))
+			failed := append(failedEdges(r.Context()), edge)
+			rd.deps.Handoff.ServeHere(w, r.WithContext(context.WithValue(r.Context(), failedEdgesKey{}, failed)))
 		}
 	})}
 }

@@ -68,7 +68,7 @@ type whipGuest struct {
 	*joinAttempt
 	codecs *Codecs
 	watch  mesh.Identity // the participant whose sources a viewer gets; empty: everybody's
-	inside http.Handler  // forwards the client to its room's regions; nil if this node is in them
+	inside http.Handler  // forwards the client to its room's regions or to its edge; nil if it is served here
 }
 
 var (
@@ -115,6 +115,11 @@ func (w *WHIP) newGuest(r *http.Request, req signal.JoinRequest) (whipGuest, err
 	err := g.advance(r.Context(), stepToken)
 	if g.inside = handoffOf(err); g.inside != nil {
 		return g, nil
+	}
+	if err == nil && g.kind == joinWHIP {
+		if edge := w.deps.Redirector.edgeOf(r.Context(), &g.req); edge != "" {
+			g.inside = w.deps.Redirector.deps.Handoff.ProxyTo(edge)
+		}
 	}
 	return g, whipRefusal(err)
 }

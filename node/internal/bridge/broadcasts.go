@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -75,6 +76,13 @@ func (b *Broadcasts) URLs() []string {
 		}
 	}
 	return urls
+}
+
+// LinkURL is api.Broadcasts.LinkURL.
+func (b *Broadcasts) LinkURL(room mesh.RoomName) string {
+	pin, _ := b.deps.Pins.For(room, "") // Its problem refuses the join.
+	link := mesh.URLs(b.deps.Gossip.Members()).Link(b.deps.Cluster.Self(), pin)
+	return cmp.Or(link, mesh.HTTPURL(b.deps.ClientURL()))
 }
 
 // Participants implements broadcast.Rooms.

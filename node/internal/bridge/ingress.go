@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
-	"strings"
+	"slices"
 
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/cluster/raft"
@@ -62,9 +62,8 @@ type IngressDeps struct {
 	Certificate *certificate.Manager        // nil without TLS
 	Codecs      func(mesh.Project) []string // those that a project may publish
 
-	Region mesh.Region
-	Host   string // ingress.host
-	Zone   string // dns.zone
+	Host string // ingress.host
+	Zone string // dns.zone
 }
 
 // Ingress answers the questions of package ingress about rooms and the node, and sends its webhooks.
@@ -85,19 +84,12 @@ func (in *Ingress) Room(name mesh.RoomName) ingress.Room {
 	return ingress.Room{ID: entry.ID, Pin: pin, Codecs: in.deps.Codecs(name.Project())}
 }
 
-// BaseURL returns the name of the whole mesh if it has one, and else this node's. With a pin it returns that of a node
-// inside.
+// BaseURL is ingress.Deps.BaseURL. RTMP and SRT need no certificate, so the mesh's zone serves them in any case.
 func (in *Ingress) BaseURL(pin mesh.Pin) *url.URL {
-	text := in.deps.ClientURL()
-	if !pin.Allows(in.deps.Region) {
-		for _, id := range in.deps.Cluster.Among(pin, in.deps.Cluster.Live()) {
-			if m, ok := in.deps.Gossip.Lookup(id); ok && !m.Draining {
-				text = m.ClientURL
-				break
-			}
-		}
-	}
-	u, err := url.Parse(strings.Replace(text, "ws", "http", 1))
+	nodes := slices.DeleteFunc(in.deps.Gossip.Members(), func(n mesh.NodeInfo) bool {
+		return pin.Allows(n.Region) && !in.deps.Cluster.Alive(n.ID)
+	})
+	u, err := url.Parse(cmp.Or(mesh.URLs(nodes).Link(in.deps.Cluster.Self(), pin), mesh.HTTPURL(in.deps.ClientURL())))
 	if err != nil {
 		return new(url.URL)
 	}

@@ -57,8 +57,8 @@ func (rb *Recordings) Announce(r recording.Recording) {
 	in := r.Request.Room.Project()
 	if rb.deps.Recordings.In(in).NeedsLinks() {
 		key, secret := rb.deps.Keys().SignerFor(in, "")
-		recorder, _ := rb.deps.Gossip.Lookup(r.Node)
-		r = api.WithLinks(r, recorder.ClientURL, key, secret, time.Now().Add(webhookLinkTTL))
+		base := mesh.URLs(rb.deps.Gossip.Members()).Link(r.Node, r.Regions)
+		r = api.WithLinks(r, base, key, secret, time.Now().Add(webhookLinkTTL))
 	}
 	id, name, body, err := api.RecordingWebhook(&r)
 	if err != nil {

@@ -224,7 +224,7 @@ func (d *Drainer) moveGroup(left time.Duration) {
 	for _, s := range group {
 		var to []signal.Destination
 		for _, e := range d.deps.Edges.DrainTargets(s.From()) {
-			to = append(to, signal.Destination{Region: e.Region, URL: e.ClientURL, Distance: e.Distance})
+			to = append(to, signal.Destination{Region: e.Region, URL: e.URL, Distance: e.Distance})
 		}
 		s.Move(to)
 	}

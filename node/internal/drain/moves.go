@@ -77,13 +77,17 @@ func (m *Mover) moveIfFar(c localroom.Movable) bool {
 		return false
 	}
 	q := api.EdgeQuery{Client: c.Client, Room: c.Room}
-	edges, _, err := m.deps.Pins.EdgesFor(q, m.deps.Edges.Candidates())
+	edges, pin, err := m.deps.Pins.EdgesFor(q, m.deps.Edges.Candidates())
 	if err != nil {
 		return false
 	}
 	p := m.deps.Edges.Plan(q, edges)
 	to, ok := p.Better(m.cfg.Node, c.RTT, edges)
-	if !ok || !c.Session.Relocate(to.ID, signal.Destination{Region: to.Region, URL: to.ClientURL, Distance: to.Distance}) {
+	if !ok {
+		return false
+	}
+	url := m.deps.Edges.URLOf(&to.NodeInfo, pin)
+	if !c.Session.Relocate(to.ID, signal.Destination{Region: to.Region, URL: url, Distance: to.Distance}) {
 		return false
 	}
 	m.moves.Inc()

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -135,11 +136,13 @@ func (s *Selector) Rank(_ context.Context, q api.EdgeQuery) api.EdgeList {
 	}
 	ranked := geo.Rank(p.Query, edges)
 	probes := p.Probes(edges, ranked)
+	urls := s.recent.urls()
 	list.Edges = make([]api.RankedEdge, len(ranked))
 	for i := range ranked {
 		e := &ranked[i]
 		list.Edges[i] = api.RankedEdge{
-			Node: e.ID, Region: e.Region, ClientURL: e.ClientURL, Distance: e.Distance, ExpectedRTT: e.ExpectedRTT,
+			Node: e.ID, Region: e.Region, URL: urls.Edge(&e.NodeInfo, pin), ClientURL: e.ClientURL,
+			Distance: e.Distance, ExpectedRTT: e.ExpectedRTT,
 			Load: e.Load, Draining: e.Draining, Probe: slices.Contains(probes, e.ID), Extra: e.RoomCost + e.LoadCost,
 		}
 		if q.Explain {
@@ -173,9 +176,37 @@ func (s *Selector) NearestURL(q api.EdgeQuery, room mesh.RoomName) string {
 	edges, pin, _ := s.deps.Pins.EdgesFor(q, s.recent.get()) // The join is refused with the reason.
 	q.Trial = pin == ""
 	if best, ok := geo.Best(s.Plan(q, edges).Query, edges); ok {
-		return best.ClientURL
+		return s.URLOf(&best.NodeInfo, pin)
 	}
-	return s.deps.ClientURL()
+	self, _ := s.deps.Gossip.Lookup(s.cfg.Node)
+	return cmp.Or(s.URLOf(&self, pin), s.deps.ClientURL())
+}
+
+// URLOf returns the URL at which an SDK joins at a node, in a room with a pin.
+func (s *Selector) URLOf(n *mesh.NodeInfo, pin mesh.Pin) string { return s.recent.urls().Edge(n, pin) }
+
+// Serving returns the node that should serve a client which has reached this one by a shared URL. That is this node if
+// it is about as good as any, which saves a hop. The region of the named edge, if any, comes first. resumes says that
+// the client's session is at that edge, which then need not have room for another.
+func (s *Selector) Serving(q api.EdgeQuery, named mesh.NodeID, resumes bool) mesh.NodeID {
+	edges, pin, _ := s.deps.Pins.EdgesFor(q, s.recent.get()) // Admission refuses the join with the reason.
+	edges = slices.DeleteFunc(slices.Clone(edges), func(e geo.Edge) bool { return !s.deps.Cluster.Alive(e.ID) })
+	if n, ok := s.deps.Gossip.Lookup(named); ok {
+		q.Region = n.Region
+	}
+	q.Room, q.Trial = "", pin == "" && named == "" // as in DNS: the room has counted when the edge was named
+	query := s.Plan(q, edges).Query
+	ranked := geo.Rank(query, edges)
+	for _, id := range []mesh.NodeID{s.cfg.Node, named} {
+		i := slices.IndexFunc(ranked, func(e geo.RankedEdge) bool { return e.ID == id })
+		if i >= 0 && (query.AsGood(&ranked[i], &ranked[0]) || id == named && resumes && !ranked[i].Draining) {
+			return id
+		}
+	}
+	if len(ranked) == 0 {
+		return s.cfg.Node
+	}
+	return ranked[0].ID
 }
 
 // DrainTargets returns the nodes that can take over a client of this one, best first.
@@ -198,14 +229,31 @@ type recentEdges struct {
 
 	mu    sync.Mutex
 	edges []geo.Edge // guarded by mu; replaced, never changed
+	nodes mesh.URLs  // guarded by mu; the same nodes
 	at    time.Time  // guarded by mu
 }
 
 func (r *recentEdges) get() []geo.Edge {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.at) > edgesMaxAge {
-		r.edges, r.at = r.list(), time.Now()
-	}
+	r.refreshLocked()
 	return r.edges
+}
+
+func (r *recentEdges) urls() mesh.URLs {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.refreshLocked()
+	return r.nodes
+}
+
+func (r *recentEdges) refreshLocked() {
+	if time.Since(r.at) <= edgesMaxAge {
+		return
+	}
+	r.edges, r.at = r.list(), time.Now()
+	r.nodes = make(mesh.URLs, len(r.edges))
+	for i := range r.edges {
+		r.nodes[i] = r.edges[i].NodeInfo
+	}
 }

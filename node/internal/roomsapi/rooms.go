@@ -321,10 +321,9 @@ func (ra *Rooms) Recordings() api.Recordings { return ra.RecordingsOf(mesh.Defau
 // RecordingsOf returns the recordings of a project, for package api.
 func (ra *Rooms) RecordingsOf(p mesh.Project) api.Recordings { return ra.deps.Recordings.In(p) }
 
-// ClientURL implements api.Recorder.
-func (ra *Rooms) ClientURL(id mesh.NodeID) string {
-	info, _ := ra.deps.Gossip.Lookup(id)
-	return info.ClientURL
+// LinkURL implements api.Recorder.
+func (ra *Rooms) LinkURL(id mesh.NodeID, pin mesh.Pin) string {
+	return mesh.URLs(ra.deps.Gossip.Members()).Link(id, pin)
 }
 
 // Ingresses returns the service, for package api.
