@@ -95,7 +95,9 @@ func newHTTPServer(l layers, server *api.API) (*httpServer, error) {
 		} else {
 			h.Set("Cache-Control", "no-cache")
 		}
-		page.ServeHTTP(w, r)
+		if !l.servedWithCanonical(w, r) {
+			page.ServeHTTP(w, r)
+		}
 	})
 	srv := &http.Server{
 		Handler: l.entry.redirector.SharedURLs(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

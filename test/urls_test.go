@@ -80,7 +80,10 @@ func TestEveryURLOutlivesItsNode(t *testing.T) {
 		m := startSharedMesh(t, func(c *node.Config) {
 			hooks(c)
 			r := &c.Media.Recording
-			r.Compose, r.Storage.Folder, r.Anyone = recording.ComposeOnWorker, folder, true
+			r.Storage.Folder, r.Anyone = folder, true
+			if c.ID != "ap-south" { // The others record the HLS, and keep ffmpeg out of virtual time.
+				r.Compose = recording.ComposeOnWorker
+			}
 			r.Storage.Key = strings.Repeat("5e", 32) // so that only nodes serve the files
 		}, "us-east", "eu-west", "ap-south")
 		victim, app := m.nodes[2], defaultApplication
@@ -134,12 +137,16 @@ func TestEveryURLOutlivesItsNode(t *testing.T) {
 			return texts["webhook"] != ""
 		}, patience(t), 100*time.Millisecond)
 
-		victim.makeWatchLink(t, app.hostOf(t, "r"), `{"webrtc_viewers":0}`)
-		victim.showsViewers(t, victim.watchLinks(t, app.hostOf(t, "r"))[0], "hls_url")
-		ask(app.hostOf(t, "r"), http.MethodGet, "/v1/broadcasts", "", `"hls_url":"http`)
+		join(t, m.nodes[0], "stage", "alice", personOptions{})
+		host := app.hostOf(t, "stage")
+		victim.showsViewers(t, victim.makeWatchLink(t, host, `{"webrtc_viewers":0}`), "hls_url")
+		ask(host, http.MethodGet, "/v1/broadcasts", "", `"hls_url":"http`)
 		live, err := egress.ListEgress(t.Context(), &livekit.ListEgressRequest{Active: true})
 		require.NoError(t, err)
 		note("live HLS", live.GetItems()[0].GetSegmentResults()[0].GetLivePlaylistLocation())
+
+		ask("", http.MethodGet, "/", "", "canonical") // the beginning of the web app's links
+		texts["/"] = regexp.MustCompile(`<link rel="canonical"[^>]*`).FindString(texts["/"])
 
 		note("RTMP", app.newStreamKey(t, victim, "r").GetUrl())
 		whip, err := app.ingressClient(victim).CreateIngress(t.Context(), &livekit.CreateIngressRequest{

@@ -28,6 +28,8 @@ type Config struct {
 	Logs   string        // folder for the logs of nodes and browsers; empty: they are not kept
 	// Diagnose compares the mesh's verdicts with the gaps that the callers measure.
 	Diagnose bool
+	// GeoDNS gives the plain SDKs the URLs of /v1/edge in place of a load balancer's. Setup has to configure Zone.
+	GeoDNS bool
 
 	Key, Secret string   // API key; the secret is also the admin token
 	Browser     []string // the command of web/e2e/stamped.mjs, or with Native that of test/sdk/native.mjs
@@ -73,6 +75,9 @@ func (c *Config) Validate() error {
 	}
 	if c.Native && c.Peer {
 		errs = append(errs, errors.New("--peer is measured with browsers: leave out --native"))
+	}
+	if c.GeoDNS && (c.Peer || c.Nodes != 3) {
+		errs = append(errs, errors.New("--geodns needs one node in each of three regions: leave out --peer and --nodes"))
 	}
 	if c.Diagnose && c.Peer {
 		errs = append(errs, errors.New("--diagnose needs Meridian's timelines: leave out --peer"))

@@ -150,6 +150,11 @@ func (r *run) start(ctx context.Context, dir string) error {
 	if err := r.mountDisks(); err != nil {
 		return err
 	}
+	if r.GeoDNS {
+		if err := r.resolveAtNodes(dir); err != nil {
+			return err
+		}
+	}
 	if len(r.Shared) > 0 {
 		if _, err := r.stage.Start(appHost, r.Shared[0], r.Shared, func([]byte) {}); err != nil {
 			return err

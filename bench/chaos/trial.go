@@ -157,7 +157,10 @@ func (t *trial) join(ctx context.Context, b *driver, who int, n *node) error {
 	if err != nil {
 		return err
 	}
-	c := command{Do: "join", Caller: who, URL: n.name(), Token: jwt}
+	c := command{Do: "join", Caller: who, Token: jwt}
+	if c.URL, err = n.plainURL(ctx, jwt); err != nil {
+		return err
+	}
 	if t.Native {
 		c.Connections = nativeConnections(who)
 	} else if who == withHelper && !t.Peer {

@@ -100,7 +100,7 @@ describe('a meeting', () => {
     await gil.connected()
 
     await press(alice.page, 'link')
-    assert.equal(await alice.control('meeting-link').inputValue(), link)
+    assert.equal(await alice.control('meeting-link').inputValue(), link.replace(us.http, sharedURL(us)))
     await alice.press('Withdraw the link')
     await alice.control('link-panel').waitFor({ state: 'detached' })
     await press(alice.page, 'leave')

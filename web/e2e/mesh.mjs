@@ -47,6 +47,9 @@ export async function startMesh(name, more = [], options = {}) {
   return { regions, region, stop, status: (r = regions[0]) => getJSON(`${r.http}/v1/status`), metrics: (r) => getMetrics(r.metrics) }
 }
 
+/** Returns the HTTP URL that a node of meridian dev shares with the others. */
+export const sharedURL = (node) => `http://${new URL(node.server_url).host}`
+
 /**
  * Runs the program until stop is called, and waits for its ready line, the first on stdout. Its log goes to test-results/<name>.log.
  * program may be a script that runs it in another network namespace.

@@ -30,7 +30,8 @@ describe('the page', () => {
     await press(page, 'participants')
     await page.getByTestId('people-panel').getByText('Raman').waitFor()
     await press(page, 'invite')
-    assert.equal(await until('the link is copied', () => page.evaluate(() => navigator.clipboard.readText())), `${us.http}/?room=${room}`)
+    const copied = await until('the link is copied', () => page.evaluate(() => navigator.clipboard.readText()))
+    assert.equal(copied, `${sharedURL(us)}/?room=${room}`)
   })
 
   scene('remembers the name', async ({ us, room, browser }) => {

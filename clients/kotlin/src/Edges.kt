@@ -9,9 +9,9 @@ import kotlinx.coroutines.withTimeoutOrNull
 
 /** A node that clients connect to, as the mesh lists it. */
 public data class Edge(
-    /** `ws://…` or `wss://…` */
+    /** For an SDK: `ws://…` or `wss://…`. It may lead through another node, and so outlives this one. */
     val url: String,
-    /** `http://…` or `https://…` */
+    /** Of this node alone: `http://…` or `https://…` */
     val http: String? = null,
     val region: String = "",
     /** From 0 to 1, which is full. */
@@ -30,6 +30,9 @@ public data class Connection(val url: String, val token: String, val edges: List
 }
 
 /** The edges for a client, best first. [network] is the client's as the mesh sees it; without it nothing is measured. */
+/** The URL of this node alone, for measuring it. */
+internal val Edge.own: String get() = http?.takeIf { it.startsWith("http") } ?: url
+
 internal data class EdgeList(val edges: List<Edge> = emptyList(), val network: String? = null)
 
 private const val AT_ONCE = 3

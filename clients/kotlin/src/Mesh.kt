@@ -167,7 +167,7 @@ internal class Mesh(
         return transport.within(timeoutMs, request)
     }
 
-    private fun bases() = (edges.map { edge -> urlOf(edge.http?.takeIf { it.startsWith("http") } ?: edge.url, "") } + seeds + former).distinct()
+    private fun bases() = (edges.map { urlOf(it.own, "") } + seeds + former).distinct()
 }
 
 internal fun bearer(token: String?): Map<String, String> = if (token == null) emptyMap() else mapOf("Authorization" to "Bearer $token")

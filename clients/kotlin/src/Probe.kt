@@ -111,7 +111,7 @@ internal class Probe(
 
         for (edge in edges) {
             scope.launch {
-                roundTrip(edge.url)?.let {
+                roundTrip(edge.own)?.let {
                     answeredAt[edge.url] = now()
                     remember(network, edge.region, it)
                 }

@@ -223,7 +223,9 @@ internal class Session(private val mesh: Mesh, private val installation: Install
             throw e
         }
         val given = line.connection?.takeUnless { line.closed } ?: throw ApiException(ErrorCode.ENDED, "the call has ended")
-        val best = given.copy(url = mesh.transport.firstReady(listOf(given.url) + given.edges.map { it.url }) ?: given.url)
+        val edges = listOf(given.edges.find { it.url == given.url } ?: Edge(given.url)) + given.edges
+        val ready = mesh.transport.firstReady(edges.map { it.own })
+        val best = given.copy(url = edges.find { it.own == ready }?.url ?: given.url)
         line.connection = best
         changed()
         return best

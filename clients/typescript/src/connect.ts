@@ -1,7 +1,7 @@
 // Connects a Room of livekit-client to the nearest edge of a Meridian mesh, and moves it when that edge fails.
 /** @ts-ignore The SDK is optional, and this comment stays in the package's declarations. */
 import type { Room, RoomConnectOptions } from 'livekit-client'
-import { type Edge, type EdgeList, firstReady, listIn, listRequest, request } from './edges.js'
+import { type Edge, type EdgeList, firstReady, listIn, listRequest, ownUrl, request } from './edges.js'
 import { MeshError } from './errors.js'
 import { byFigures, measure } from './probe.js'
 import { keepConnected, type WatchOptions } from './watch.js'
@@ -25,7 +25,7 @@ export async function connect(room: Room, urls: string | string[], token: string
   const edge = answered.has(edges[0]!.url) ? edges[0] : await firstReady(edges)
   if (!edge) throw new MeshError(`no edge answers: ${edges.map((e) => e.url).join(', ')}`)
   // The mesh does not move a client that says so to a nearer edge.
-  await room.connect(edge.url + (region ? '?meridian_stay=1' : ''), token, sdkOptions).catch(async (err: { status?: number }) => {
+  await room.connect(ownUrl(edge) + (region ? '?meridian_stay=1' : ''), token, sdkOptions).catch(async (err: { status?: number }) => {
     // The edge has refused. Unlike the list, this route checks the token, and names the way out.
     if (err?.status) await ask(urls, '/v1/edge', { ...init, method: 'POST' })
     throw err

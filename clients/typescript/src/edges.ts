@@ -2,9 +2,9 @@
 
 /** A node that clients connect to, as the mesh lists it. */
 export interface Edge {
-  /** ws://… or wss://… */
+  /** For an SDK: ws://… or wss://…. It may lead through another node, and so outlives this one. */
   url: string
-  /** http://… or https://… */
+  /** Of this node alone: http://… or https://… */
   http?: string
   region?: string
   /** From 0 to 1, which is full. */
@@ -32,6 +32,9 @@ export const patienceMs = 150
 
 /** Returns the HTTP URL of a path at the node with a URL. */
 export const urlOf = (url: string, path: string) => url.replace(/^ws/, 'http').replace(/\/*$/, path)
+
+/** Returns the ws(s) URL of an edge alone: for measuring it, and for a room that keepConnected moves when it fails. */
+export const ownUrl = ({ url, http }: Edge): string => (/^https?:/.test(http ?? '') ? `ws${http!.slice(4)}` : url)
 
 /** Sends a request to the node at a URL. React Native has no AbortSignal.timeout. */
 export const request = (url: string, path: string, init?: RequestInit, timeoutMs = 5000): Promise<Response> =>
@@ -71,7 +74,7 @@ function firstOf(edges: Edge[]): Promise<Edge | undefined> {
     const ready: (boolean | undefined)[] = edges.map(() => undefined)
     const choose = () => resolve(edges[ready.indexOf(true)])
     edges.forEach(async (edge, i) => {
-      ready[i] = await isReady(edge.url)
+      ready[i] = await isReady(ownUrl(edge))
       const first = ready.findIndex((r) => r !== false)
       if (first < 0 || ready[first]) choose()
       else if (ready[i]) setTimeout(choose, patienceMs)

@@ -4,7 +4,8 @@ import type { Room } from 'livekit-client'
 import { CodecChoice } from './codec.js'
 import { DirectPath, type DirectRule, type DirectVideo } from './direct.js'
 import { directRule } from './directrule.js'
-import type { Connection } from './mesh.js'
+import { ownUrl } from './edges.js'
+import { type Connection, edgeOf } from './mesh.js'
 import type { Phone } from './phone.js'
 import type { User } from './types.js'
 import { keepConnected } from './watch.js'
@@ -153,9 +154,10 @@ export class CallMedia {
     room.on('localTrackPublished', () => this.apply()) // A camera that changes its codec counts as off for a moment.
     room.on('trackMuted', ({ source }, participant) => participant === room.localParticipant && this.muted(source))
     try {
-      await room.connect(connection.url, connection.token)
+      const edge = edgeOf(connection)
+      await room.connect(ownUrl(edge), connection.token)
       if (over.aborted) return undefined
-      keepConnected(room, connection, connection.edges)
+      keepConnected(room, edge, connection.edges)
       this.show({ room })
       this.apply()
       if (this.options.direct) this.goDirectly(room).catch((err: unknown) => this.options.onError?.(err))

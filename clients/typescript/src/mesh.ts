@@ -1,5 +1,5 @@
 // The way to a mesh: which node is asked, and which one next when that fails.
-import { type Edge, type EdgeList, firstReady, listIn, listRequest, request, urlOf } from './edges.js'
+import { type Edge, type EdgeList, firstReady, listIn, listRequest, ownUrl, request, urlOf } from './edges.js'
 import { ApiError, hasCode } from './errors.js'
 import { byFigures, measure } from './probe.js'
 import { randomId, type Slot } from './storage.js'
@@ -44,6 +44,9 @@ const repeatMs = 500
 const maxKeepaliveBytes = 8000
 
 const baseOf = (url: string) => urlOf(url, '')
+
+/** Returns the edge that the URL of a connection names. */
+export const edgeOf = ({ url, edges }: Connection): Edge => edges.find((e) => e.url === url) ?? { url }
 
 export const queryOf = (query: Request['query'] = {}): string =>
   Object.entries(query).filter(([, value]) => value !== undefined).map(([name, value], n) => `${n ? '&' : '?'}${name}=${encodeURIComponent(value!)}`).join('')
@@ -153,7 +156,7 @@ export class Mesh {
   }
 
   private bases(): string[] {
-    return [...new Set([...this.edges.map((e) => baseOf(/^https?:/.test(e.http ?? '') ? e.http! : e.url)), ...this.seeds, ...this.former])]
+    return [...new Set([...this.edges.map((e) => baseOf(ownUrl(e))), ...this.seeds, ...this.former])]
   }
 }
 

@@ -7,7 +7,7 @@ import { Inbox, type InboxEvents, pauseAfter, type SocketClass } from './inbox.j
 import { DeviceKey, KnownDevices } from './keys.js'
 import { type Beginning, Line, type LineDeps } from './line.js'
 import { notify } from './listeners.js'
-import { type Connection, Mesh } from './mesh.js'
+import { type Connection, edgeOf, Mesh } from './mesh.js'
 import { type HangUp, Outbox } from './outbox.js'
 import { readPush } from './push.js'
 import { Rings } from './rings.js'
@@ -285,7 +285,7 @@ export class Phone {
     })
     if (line.closed) throw new ApiError('ended', 'the call has ended')
     const { url, edges } = line.connection
-    line.connection = { ...line.connection, url: (await firstReady([{ url }, ...edges]))?.url ?? url }
+    line.connection = { ...line.connection, url: (await firstReady([edgeOf(line.connection), ...edges]))?.url ?? url }
     this.show()
     return line.connection
   }

@@ -1,5 +1,5 @@
 // Measures the edges that the mesh has marked, and orders a list by the results. All times are in milliseconds.
-import { type Edge, type EdgeList, isReady, patienceMs, urlOf } from './edges.js'
+import { type Edge, type EdgeList, isReady, ownUrl, patienceMs, urlOf } from './edges.js'
 import { ageOf, recall, remember } from './memory.js'
 import { clock } from './silence.js'
 
@@ -95,7 +95,7 @@ function race(edges: Edge[], network: string, onFigure?: () => void): Promise<An
       timer = setTimeout(finish, Math.min(began + 3 * slowestWinner + setupMs, limit) - clock())
     }
     for (const edge of edges) {
-      void roundTrip(edge.url, (rtt, at) => {
+      void roundTrip(ownUrl(edge), (rtt, at) => {
         answeredAt.set(edge.url, at)
         remember(network, edge.region!, rtt)
         review(edge)

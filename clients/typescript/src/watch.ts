@@ -1,7 +1,7 @@
 // Keeps a connected room at an edge that works.
 /** @ts-ignore The SDK is optional, and this comment stays in the package's declarations. */
 import type { Room } from 'livekit-client'
-import { type Edge, type EdgeList, firstReady, listIn, listRequest, request } from './edges.js'
+import { type Edge, type EdgeList, firstReady, listIn, listRequest, ownUrl, request } from './edges.js'
 import { byFigures } from './probe.js'
 import { receivesMedia, redirect, resume, signallingOf, tokenOf } from './sdk.js'
 import { clock, silence } from './silence.js'
@@ -56,7 +56,7 @@ export function keepConnected(room: Room, edge: Edge, edges: Edge[], { onMove, r
     const { url } = edge
     edge = next
     if (next.url !== url) onMove?.(next)
-    return next.url
+    return ownUrl(next)
   })
 
   const search = async (silent: () => boolean) => {
@@ -95,7 +95,7 @@ export function keepConnected(room: Room, edge: Edge, edges: Edge[], { onMove, r
   }, tickMs)
 
   const refresher = setInterval(async () => {
-    const now = await request(edge.url, ...listRequest(tokenOf(room), region)).then((res) => res.json()).then(listIn, listIn)
+    const now = await request(ownUrl(edge), ...listRequest(tokenOf(room), region)).then((res) => res.json()).then(listIn, listIn)
     if (now.edges[0]) list = network ? now : { edges: now.edges }
   }, refreshMs)
 

@@ -82,6 +82,7 @@ and the packages of web/ ('make chaos' installs them); the disks need loop devic
 	fl.IntVar(&f.Trials, "trials", f.Trials, "trials of each fault; with --random, of all together")
 	fl.BoolVar(&f.Random, "random", false, "draw the fault of each trial")
 	fl.BoolVar(&f.Diagnose, "diagnose", false, "also require that the mesh's diagnoses explain each gap over 2 s")
+	fl.BoolVar(&f.GeoDNS, "geodns", false, "plain SDKs use the URLs of /v1/edge and the mesh's DNS, not a load balancer")
 	fl.Uint64Var(&f.Seed, "seed", 0, "repeats the faults, victims and delays of an earlier run (default: random)")
 	fl.IntVar(&f.Nodes, "nodes", f.Nodes, "number of nodes, in up to three regions")
 	fl.DurationVar(&f.RTT, "rtt", f.RTT, "RTT between nodes; callers have half of it")
@@ -104,7 +105,7 @@ and the packages of web/ ('make chaos' installs them); the disks need loop devic
 func (f *chaosFlags) complete() error {
 	f.Key, f.Secret, f.Browser = devmesh.Key, devmesh.Secret, browserCommand(f.web, "stamped.mjs")
 	needed := []string{"ffmpeg"}
-	f.Setup = chaosMesh{regions: 3, former: f.former}.write
+	f.Setup = chaosMesh{regions: 3, former: f.former, geoDNS: f.GeoDNS}.write
 	if f.Peer {
 		f.Shared = []string{"redis-server", "--protected-mode", "no", "--save", ""} // in a namespace without a way out
 		needed = []string{f.peer, f.Shared[0]}

@@ -26,6 +26,7 @@ type chaosMesh struct {
 	regions int    // 1 to 3; the nodes are dealt to them in turn
 	former  string // the program of the release before, or empty
 	keeper  bool   // the first node keeps the database
+	geoDNS  bool   // the nodes answer for chaos.Zone
 }
 
 // write writes the configurations of the nodes.
@@ -38,6 +39,9 @@ func (m chaosMesh) write(dir string, addresses []netip.Addr, hooks string) (all 
 			Options: devmesh.Options{Hooks: []string{hooks}, Bucket: chaos.BucketBeside(hooks), DrainDeadline: chaosDrain, Deployed: true},
 		})
 		nodes[i].Adjust = func(f *config.File) {
+			if m.geoDNS {
+				f.DNS.Zone, f.DNS.Listen = chaos.Zone, netip.AddrPortFrom(a, 53).String()
+			}
 			if m.keeper {
 				f.Calls.DatabaseNode = string(nodes[0].ID)
 			}

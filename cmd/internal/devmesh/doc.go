@@ -5,5 +5,5 @@
 //
 // # Goroutines
 //
-// Run has one per node, which reports the node's exit.
+// Run has one per node, which reports the node's exit, and those of the balancer's HTTP server.
 package devmesh

@@ -22,7 +22,8 @@ const (
 	Secret = token.DevLongSecret
 )
 
-// Each dev node has ten ports: HTTP first, then mesh UDP, media UDP, ICE-TCP, RTMP and SRT.
+// Each dev node has ten ports: HTTP first, then mesh UDP, media UDP, ICE-TCP, RTMP and SRT. The last of the first
+// node's is the balancer's.
 const (
 	BasePort     = 7880
 	portsPerNode = 10

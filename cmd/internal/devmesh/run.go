@@ -82,6 +82,16 @@ func Run(ctx context.Context, nodes []*Node, delay map[[2]mesh.Region]time.Durat
 	}
 	out := &osprocess.LineWriter{To: stderr}
 	env := environment(os.Environ(), stderr)
+	page, serverURL := nodes[0].http(), func(n *Node) string { return "ws://" + n.listen(n.Port) }
+	if len(nodes) > 1 {
+		b, err := startBalancer(ctx, nodes)
+		if err != nil {
+			return err
+		}
+		defer b.close()
+		env, page = append(env, b.environment()...), "http://"+b.address()
+		serverURL = func(n *Node) string { return "ws://" + b.address() + mesh.EdgePath + string(n.ID) }
+	}
 	defer stopAll(nodes)
 	for _, n := range nodes {
 		name, err := WriteNode(dir, ca, n, nodes, delay, logLevel)
@@ -112,6 +122,8 @@ func Run(ctx context.Context, nodes []*Node, delay map[[2]mesh.Region]time.Durat
 		HTTP    string      `json:"http"`
 		Metrics string      `json:"metrics"`
 		PID     int         `json:"pid"`
+
+		ServerURL string `json:"server_url"` // outlives the node, unlike URL
 	}
 	ready := struct {
 		Event   string   `json:"event"`
@@ -120,6 +132,7 @@ func Run(ctx context.Context, nodes []*Node, delay map[[2]mesh.Region]time.Durat
 	for _, n := range nodes {
 		ready.Regions = append(ready.Regions, region{
 			n.Region, n.ID, "ws" + strings.TrimPrefix(n.http(), "http"), n.http(), n.http() + "/metrics", n.child.PID(),
+			serverURL(n),
 		})
 	}
 	if err := json.NewEncoder(stdout).Encode(ready); err != nil {
@@ -130,7 +143,7 @@ func Run(ctx context.Context, nodes []*Node, delay map[[2]mesh.Region]time.Durat
 		encoders += " --url " + nodes[0].http()
 	}
 	_, _ = fmt.Fprintf(out, "\nThe mesh is up. Open %s/?app in three windows, sign in as Alice, Bob and Chandra, and call.\nGuests meet in a room at %[1]s. The whole mesh is at %[1]s/console. Ctrl-C stops it.\n"+
-		"To stream from OBS or ffmpeg, '%[2]s' prints the server and a stream key.\n\n", nodes[0].http(), encoders)
+		"To stream from OBS or ffmpeg, '%[2]s' prints the server and a stream key.\n\n", page, encoders)
 	return supervise(ctx, nodes, out)
 }
 

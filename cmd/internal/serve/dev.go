@@ -20,6 +20,7 @@ func newDevCommand() *cobra.Command {
 		Short:      "Run a whole mesh on this machine, one process per node",
 		Long: `Starts one node per region on loopback, each in its own process, with a temporary CA and data directory. When all nodes are ready, it
 prints one line of JSON to stdout; logs go to stderr. Node i serves HTTP and WebSocket on 127.0.0.1:7880+10·i.
+Several nodes also share port 7889, so that the URLs which they hand out outlive each of them.
 API key "` + devmesh.Key + `", secret "` + token.DevSecret + `", as LiveKit's examples and 'lk --dev' expect. Ctrl-C stops all nodes.
 
 --delay adds emulated one-way delays to the links between regions.`,

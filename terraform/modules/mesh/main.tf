@@ -86,6 +86,8 @@ locals {
     http = {
       listen = "[::]:${var.ports.https}"
       url    = "${local.plain ? "ws" : "wss"}://${n.client}${local.port}"
+      # A node with dns.zone derives it.
+      shared_url = var.entry == null || local.nameserver ? null : "${local.plain ? "ws" : "wss"}://${var.entry.name}${local.port}"
       tls = {
         mode = var.tls.mode
         cert = var.tls.mode == "files" ? "/etc/meridian/tls.crt" : null

@@ -9,6 +9,7 @@ import { Knock } from '../meeting/Knock'
 import { LeavePanel } from '../meeting/LeavePanel'
 import { LinkPanel } from '../meeting/LinkPanel'
 import { inviteLink } from '../params'
+import { sharedPage } from '../share'
 import type { Problem } from '../problems'
 import { Question, Sign, statusText } from '../recording/Question'
 import { RecordingPanel } from '../recording/RecordingPanel'
@@ -110,7 +111,8 @@ export default function Call({ session, onEnded, phone, meeting: given }: Props)
   const { consent, list } = session.recording
   const refuse = () => void session.recording.refuse(leave)
 
-  const shareRoom = () => shareLink(inviteLink(location.href, session.req.room, session.req.key)).then((copied) => copied && say(t('Invite link copied')))
+  const shareRoom = () => shareLink(inviteLink(sharedPage(), session.req.room, session.req.key))
+    .then((copied) => copied && say(t('Invite link copied')))
   const invites = only([
     !phone && roomIsOpen && { id: 'invite', label: t('Invite'), icon: <InviteIcon />, run: closing(shareRoom) },
     phone?.invitePanel && { id: 'invite', label: t('Add people'), icon: <InviteIcon />, run: () => show('invite') },

@@ -26,6 +26,8 @@ export class RoomRecording {
   constructor(
     private readonly room: Room,
     private readonly changed: () => void,
+    /** The URL of the room's edge, which outlives that node. */
+    private readonly edgeUrl: () => string | undefined,
   ) {
     this.list = new Recordings(this.api)
     this.consent = new Consent(this.api, changed)
@@ -67,13 +69,13 @@ export class RoomRecording {
   }
 
   /**
-   * The node renews the token, which may outlive the link's, and may send the client to another node. livekit-client keeps both in private
-   * fields of its RTCEngine; the type check fails if they are renamed.
+   * The node renews the token, which may outlive the link's. livekit-client keeps it and its URL in private fields of
+   * its RTCEngine; the type check fails if they are renamed.
    */
   readonly currentPass = (): Pass | undefined => {
     const engine = this.room.engine as Room['engine'] | undefined
     const [url, token] = [engine?.['url'], engine?.['token']] as (string | undefined)[]
-    if (url && token) this.pass = { url, token }
+    if (url && token) this.pass = { url: this.edgeUrl() ?? url, token }
     return this.pass
   }
 }

@@ -3,7 +3,9 @@ import {
   ConnectionState, DisconnectReason, type LocalTrack, MediaDeviceFailure, type Participant, type ReconnectContext, type RemoteTrack, Room,
   RoomEvent, Track, VideoPresets,
 } from 'livekit-client'
-import { CodecChoice, DirectPath, type DirectRule, type Encryption, keepConnected, watchStalls } from '@meridian/client'
+import {
+  CodecChoice, DirectPath, type DirectRule, type Encryption, keepConnected, ownUrl, watchStalls,
+} from '@meridian/client'
 import { fetchRefusal, candidates, type Candidate, fastest, type Grant, requestGrant, type Edge } from '../edges'
 import { t } from '../i18n'
 import type { Codec } from '../params'
@@ -157,7 +159,7 @@ export class Session {
       publishDefaults: { ...(codec && { videoCodec: codec }), simulcast: true, dtx: true, stopMicTrackOnMute: false },
       reconnectPolicy: { nextRetryDelayInMs: (c) => this.retryDelay(c) },
     })
-    this.inspect = new Inspector(this.room, () => ({ url: this.edge?.url, region: this.edge?.region }))
+    this.inspect = new Inspector(this.room, () => ({ url: this.edge && ownUrl(this.edge), region: this.edge?.region }))
     this.devices = new Devices(this.room, (err) => this.deviceFailed('camera', err))
     const { cipher, room } = this
     this.direct = new DirectPath(room, {
@@ -166,7 +168,7 @@ export class Session {
     })
     new CodecChoice(room, { codec, direct: () => this.direct.connection })
     this.standIns = new StandIns(this.room)
-    this.recording = new RoomRecording(this.room, () => this.changed())
+    this.recording = new RoomRecording(this.room, () => this.changed(), () => this.edge?.url)
     this.listen()
     this.snapshot = this.build()
     window.__meridian = { room: this.room, stats: () => this.inspect.stats(), direct: () => this.direct.connection, quality: () => this.quality.result() }
@@ -347,7 +349,9 @@ export class Session {
         try {
           this.inspect.connectStarted()
           // With other edges in the list, the next edge is a better retry than the same one.
-          await this.room.connect(c.url, this.grant!.participant_token, { maxRetries: list.length > 1 ? 0 : 2, websocketTimeout: 5000, peerConnectionTimeout: 10_000 })
+          await this.room.connect(ownUrl(c), this.grant!.participant_token, {
+            maxRetries: list.length > 1 ? 0 : 2, websocketTimeout: 5000, peerConnectionTimeout: 10_000,
+          })
           this.inspect.connected()
           this.edge = c
           keepConnected(this.room, c, list, { onMove: (edge) => (this.edge = edge), region: this.req.region, network: this.grant!.network })
@@ -602,7 +606,7 @@ export class Session {
       audioBlocked: !this.room.canPlaybackAudio,
       lock: this.cipher.lock,
       region: this.edge?.region,
-      url: this.edge?.url,
+      url: this.edge && ownUrl(this.edge),
       direct: this.direct.active,
       lowBandwidth: this.devices.lowBandwidth,
       blur: wantsBlur(),

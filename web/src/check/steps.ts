@@ -1,5 +1,5 @@
 // A check of everything that a call needs. Each step has a finding and, if it failed, advice.
-import { roundTrip } from '@meridian/client'
+import { ownUrl, roundTrip } from '@meridian/client'
 import { candidates, type Edge, EdgeError, fastest, listEdges, regionLabel, regions, requestGrant, fetchRefusal } from '../edges'
 import { language, t } from '../i18n'
 import { type Device, deviceProblem, insecureProblem, joinProblem } from '../problems'
@@ -97,7 +97,7 @@ async function network(subject: Subject, report: Report): Promise<void> {
   try {
     const { room, name, identity, region, clientIp } = subject
     const grant = await fastest(await requestGrant({ room, name, identity, region, clientIp, token: subject.token }, edges))
-    url = candidates(grant, region)[0]!.url
+    url = ownUrl(candidates(grant, region)[0]!)
     token = grant.participant_token
   } catch (err) {
     const { title, text } = joinProblem(err)
@@ -121,7 +121,9 @@ async function network(subject: Subject, report: Report): Promise<void> {
 async function servers(edges: Edge[]): Promise<Finding> {
   const near = regions(edges).slice(0, 6)
   if (near.length === 0) return bad(t('No server takes calls at the moment'), t('Try again in a minute.'))
-  const trips = await Promise.all(near.map(async (e) => ({ region: regionLabel(e.region), ms: await roundTrip(e.url) })))
+  const trips = await Promise.all(near.map(async (e) => ({
+    region: regionLabel(e.region), ms: await roundTrip(ownUrl(e)),
+  })))
   const answered = trips.filter((trip) => trip.ms !== undefined).sort((a, b) => a.ms! - b.ms!)
   const silent = trips.filter((trip) => trip.ms === undefined).map((trip) => trip.region)
   if (answered.length === 0) return bad(t('No answer from {regions}', { regions: all.format(silent) }), t('Check your connection, or try another network.'))

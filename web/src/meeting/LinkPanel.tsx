@@ -8,6 +8,7 @@ import { shareLink } from '../ui/share'
 import { Sheet } from '../ui/Sheet'
 import type { Meeting } from './hosting'
 import { meetingLink } from './link'
+import { sharedPage } from '../share'
 import { refusalOf } from './words'
 
 /** Returns the user's link that leads into the call already, or else a new one. */
@@ -22,7 +23,7 @@ export function LinkPanel({ meeting: { client, record, act }, say, onClose }: { 
     linkInto(client, record.id, record.link).then((link) => setFound({ link }), (err: unknown) => setFound({ problem: refusalOf(err) }))
   }, [client, record.id, record.link])
 
-  const url = link && meetingLink(location.href, link.code)
+  const url = link && meetingLink(sharedPage(), link.code)
   const withdraw = (id: string) => act(async ({ api }) => {
     await api.withdrawLink(id)
     say(t('The link no longer works'))

@@ -4,6 +4,7 @@ import { type FormEvent, useEffect, useState } from 'react'
 import { t } from '../i18n'
 import { CalendarForm } from '../meeting/CalendarForm'
 import { meetingLink } from '../meeting/link'
+import { sharedPage } from '../share'
 import { Avatar } from '../ui/Avatar'
 import { CameraIcon } from '../ui/icons'
 import { Choice } from '../ui/options'
@@ -84,7 +85,7 @@ function LinkView({ phone, state, link, onStart, onChanged }: { phone: Phone; st
   const [picking, setPicking] = useState(false)
   const [planning, setPlanning] = useState(false)
   const [confirming, setConfirming] = useState(false)
-  const url = meetingLink(location.href, link.code)
+  const url = meetingLink(sharedPage(), link.code)
   const copy = async () => {
     try {
       await navigator.clipboard.writeText(url)

@@ -8,6 +8,7 @@ import { Switch } from '../ui/options'
 import { shareLink } from '../ui/share'
 import { Sheet } from '../ui/Sheet'
 import { type Broadcast, BroadcastApi, changedTerms, encryptedText, type Terms, watchLink } from './hosting'
+import { sharedPage } from '../share'
 import '../styles/watch.css'
 
 const pollMs = 2000
@@ -76,7 +77,7 @@ export function BroadcastPanel({ pass, encrypted, mayRecord, say, onClose }: Pro
           </TermsForm>
         )}
         {links?.map((link) => {
-          const url = watchLink(location.href, link.code)
+          const url = watchLink(sharedPage(), link.code)
           const { webrtc, hls, hls_estimated } = link.watching
           return (
             <section className="stack" key={link.id}>

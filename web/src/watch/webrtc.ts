@@ -1,5 +1,5 @@
 // Plays a room by WebRTC, as a hidden participant.
-import { keepConnected } from '@meridian/client'
+import { keepConnected, ownUrl } from '@meridian/client'
 import { ConnectionState, type RemoteTrack, Room, RoomEvent, Track } from 'livekit-client'
 import { candidates, type Grant } from '../edges'
 import type { Player, Screen } from './screen'
@@ -29,7 +29,9 @@ export async function playWebRTC(grant: Grant, screen: Screen, lost: () => void)
 
   const edges = candidates(grant)
   let edge = edges[0]!
-  const connect = () => room.connect(edge.url, grant.participant_token, { maxRetries: 0, websocketTimeout: 4000, peerConnectionTimeout: 6000 })
+  const connect = () => room.connect(ownUrl(edge), grant.participant_token, {
+    maxRetries: 0, websocketTimeout: 4000, peerConnectionTimeout: 6000,
+  })
   await connect().catch((err: unknown) => {
     // Another edge helps only if this one is down, and HLS is quicker than a second timeout of ICE.
     if (!edges[1] || (err as { reasonName?: string }).reasonName !== 'ServerUnreachable') throw err

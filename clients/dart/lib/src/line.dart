@@ -141,7 +141,9 @@ final class Line {
       rethrow;
     }
     final given = connection!;
-    final url = await firstReady(_mesh.http, [given.url, ...given.edges.map((e) => e.url)]);
+    final present = given.edges.where((e) => e.url == given.url).firstOrNull?.base ?? given.url;
+    final ready = await firstReady(_mesh.http, [present, ...given.edges.map((e) => e.base)]);
+    final url = ready == present ? given.url : given.edges.where((e) => e.base == ready).firstOrNull?.url;
     if (closed) throw const ApiException(.ended, 'the call has ended');
     final next = connection = Connection(url: url ?? given.url, token: given.token, edges: given.edges);
     _owner.changed();

@@ -104,7 +104,7 @@ final class Probe {
     Future<void> ask(Edge edge) async {
       int? least;
       for (var attempt = 0; attempt < 2; attempt++) {
-        final ms = (await askReady(_http, edge.url))?.inMilliseconds;
+        final ms = (await askReady(_http, edge.base))?.inMilliseconds;
         if (ms == null) return review(edge);
         least = min<int>(ms, least ?? ms);
         answeredAt[edge.url] ??= watch.elapsedMilliseconds;

@@ -41,6 +41,7 @@
 {{- $_ := set $config.media "udp_port" $ports.mediaUDP -}}
 {{- $_ := set $config.media "tcp_port" $ports.mediaTCP -}}
 {{- if $root.Values.podURL }}{{ $_ := set $config.http "url" (include "meridian.podURL" .) }}{{ end -}}
+{{- if $root.Values.podURL }}{{ $_ := merge $config.http (dict "shared_url" $root.Values.url) }}{{ end -}}
 {{- if eq (include "meridian.network" $root) "LoadBalancer" -}}
 {{- $address := (index $root.Values.loadBalancers.pods .index).address -}}
 {{- $_ := set $config.mesh "advertise" (printf "%s:%v" $address $ports.mesh) -}}
