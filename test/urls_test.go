@@ -145,8 +145,8 @@ func TestEveryURLOutlivesItsNode(t *testing.T) {
 		require.NoError(t, err)
 		note("live HLS", live.GetItems()[0].GetSegmentResults()[0].GetLivePlaylistLocation())
 
-		ask("", http.MethodGet, "/", "", "canonical") // the beginning of the web app's links
-		texts["/"] = regexp.MustCompile(`<link rel="canonical"[^>]*`).FindString(texts["/"])
+		_, page := new(httpPeer).request(t, http.MethodGet, victim.http(), "", "", "Accept", "text/html")
+		texts["the web app's links"] = regexp.MustCompile(`<link rel="canonical"[^>]*`).FindString(page)
 
 		note("RTMP", app.newStreamKey(t, victim, "r").GetUrl())
 		whip, err := app.ingressClient(victim).CreateIngress(t.Context(), &livekit.CreateIngressRequest{

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { describe } from 'node:test'
 import { press } from './controls.mjs'
+import { sharedURL } from './mesh.mjs'
 import { allMeet, openPage, Person, until } from './people.mjs'
 import { useMesh } from './scene.mjs'
 

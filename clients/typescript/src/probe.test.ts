@@ -144,6 +144,17 @@ describe('the choice', () => {
     expect(requests[0]).toMatch(/\?region=c /)
   })
 
+  it('measures and joins an edge at its own address, and returns its shared URL', async () => {
+    rtts = { a: 80, b: 20 }
+    listed = ['a', 'b'].map((n) => edge(n, { url: `wss://shared/edge/${n}`, http: `https://${n}` }))
+    const { url, opened, client } = await join()
+    expect([url, opened]).toEqual(['wss://shared/edge/b', 'wss://b'])
+    rtts.b = undefined
+    const resumed = client.reconnect(opened)
+    await pass(3000)
+    expect(await resumed).toBe('wss://a')
+  })
+
   it('passes over a remembered edge that has died', async () => {
     await join()
     rtts.b = undefined

@@ -197,6 +197,18 @@ run "edges_and_own_dns" {
   }
 }
 
+run "the_clouds_dns_is_the_shared_url" {
+  command = plan
+  variables {
+    entry = { name = "call.example.org", by = "cloud" }
+  }
+
+  assert {
+    condition     = strcontains(output.user_data["eu-west-1"], "shared_url: \"wss://call.example.org\"")
+    error_message = "the URLs that nodes hand out begin with the entry"
+  }
+}
+
 run "dns_01_proves_names_of_the_meshs_own_zone" {
   command = plan
   variables {
