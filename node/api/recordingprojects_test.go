@@ -187,9 +187,12 @@ func TestProjectGetsLinksInPlaceOfTheOperatorsLocations(t *testing.T) {
 
 	r := recording.Recording{Claims: true, Results: []compose.Result{{Location: "/srv/empty.mp4"}, {Location: "s3://own/x.mp4"}, {Location: "rtmp://h/a"}}}
 	r.Request.Job.Outputs = []compose.Output{{Format: compose.MP4}, {Format: compose.MP4, Store: &storage.Config{}}, {Format: compose.RTMP}}
-	require.Equal(t, r.Results, WithLinks(r, "https://a.example.org", x.key, x.secret, linkExpiry()).Results, "the default project is the operator's")
+	results := func() []compose.Result {
+		return WithLinks(r, "https://a.example.org", x.key, x.secret, linkExpiry()).Results
+	}
+	require.Equal(t, r.Results, results(), "the default project is the operator's")
 	r.Request.Room = mesh.Project("shop").Room("r")
-	require.Equal(t, []compose.Result{{}, r.Results[1], r.Results[2]}, WithLinks(r, "https://a.example.org", x.key, x.secret, linkExpiry()).Results)
+	require.Equal(t, []compose.Result{{}, r.Results[1], r.Results[2]}, results())
 }
 
 func TestProjectAtItsLimitOfRecordingsGets429(t *testing.T) {

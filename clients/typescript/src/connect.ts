@@ -25,7 +25,8 @@ export async function connect(room: Room, urls: string | string[], token: string
   const edge = answered.has(edges[0]!.url) ? edges[0] : await firstReady(edges)
   if (!edge) throw new MeshError(`no edge answers: ${edges.map((e) => e.url).join(', ')}`)
   // The mesh does not move a client that says so to a nearer edge.
-  await room.connect(ownUrl(edge) + (region ? '?meridian_stay=1' : ''), token, sdkOptions).catch(async (err: { status?: number }) => {
+  const url = ownUrl(edge) + (region ? '?meridian_stay=1' : '')
+  await room.connect(url, token, sdkOptions).catch(async (err: { status?: number }) => {
     // The edge has refused. Unlike the list, this route checks the token, and names the way out.
     if (err?.status) await ask(urls, '/v1/edge', { ...init, method: 'POST' })
     throw err

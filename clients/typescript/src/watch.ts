@@ -95,7 +95,8 @@ export function keepConnected(room: Room, edge: Edge, edges: Edge[], { onMove, r
   }, tickMs)
 
   const refresher = setInterval(async () => {
-    const now = await request(ownUrl(edge), ...listRequest(tokenOf(room), region)).then((res) => res.json()).then(listIn, listIn)
+    const now = await request(ownUrl(edge), ...listRequest(tokenOf(room), region))
+      .then((res) => res.json()).then(listIn, listIn)
     if (now.edges[0]) list = network ? now : { edges: now.edges }
   }, refreshMs)
 

@@ -67,7 +67,8 @@ loadBalancers:
   class: ""                # their loadBalancerClass; Kubernetes refuses to change it later
   splitProtocols: false    # true: one Service for UDP and one for TCP share the address, for clouds that cannot mix protocols
 
-# Without host: how clients reach one pod, such as wss://{pod}.call.example.org, where {pod} is the pod's name. TURN and probing use it.
+# Without host: how clients reach one pod, such as wss://{pod}.call.example.org, where {pod} is the pod's name.
+# TURN and probing use it.
 podURL: ""
 
 # A Secret of type kubernetes.io/tls for the names of url and podURL. The nodes then do TLS themselves, at port 443 of the Services.

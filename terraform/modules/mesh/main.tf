@@ -62,6 +62,7 @@ locals {
 locals {
   nameserver = try(var.entry.by, "") == "meridian"
   plain      = var.tls.mode == "plain"
+  scheme     = local.plain ? "ws" : "wss"
   port       = var.ports.https == (local.plain ? 80 : 443) ? "" : ":${var.ports.https}"
 
   config = { for name, n in local.machines : name => {
@@ -85,9 +86,9 @@ locals {
     }
     http = {
       listen = "[::]:${var.ports.https}"
-      url    = "${local.plain ? "ws" : "wss"}://${n.client}${local.port}"
+      url    = "${local.scheme}://${n.client}${local.port}"
       # A node with dns.zone derives it.
-      shared_url = var.entry == null || local.nameserver ? null : "${local.plain ? "ws" : "wss"}://${var.entry.name}${local.port}"
+      shared_url = try(var.entry.by, "") == "cloud" ? "${local.scheme}://${var.entry.name}${local.port}" : null
       tls = {
         mode = var.tls.mode
         cert = var.tls.mode == "files" ? "/etc/meridian/tls.crt" : null
