@@ -1,1 +1,0 @@
-export{t as default}from"./Call-Bc_dLZiq.js";
