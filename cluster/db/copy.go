@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,16 +18,7 @@ import (
 
 // This file decides what becomes of this node's SQLite file, and runs its replica.
 
-const (
-	logDir   = "raft"
-	asideDir = "aside"
-
-	// Why a file is moved aside.
-	outdated  = "outdated"
-	unrelated = "unrelated"
-	damaged   = "damaged"
-	unneeded  = "unneeded"
-)
+const logDir = "raft"
 
 // localCopy is a running replica. What may change belongs to keepCopy.
 type localCopy struct {
@@ -47,6 +37,7 @@ type localCopy struct {
 // keepCopy reviews this node's copy until ctx ends.
 func (d *DB) keepCopy(ctx context.Context) {
 	var logged logonce.Latest
+	d.asideDue = time.Now().Add(defendFor) // By then a silent leader has shown.
 	for running := true; running; running = wait.ForWake(ctx, d.reviewInterval(), d.changed) {
 		var err error
 		if c := d.local.Load(); c != nil {
@@ -56,6 +47,7 @@ func (d *DB) keepCopy(ctx context.Context) {
 		} else if d.wanted.Load() {
 			err = errNotCaughtUp
 		}
+		d.expireAside()
 		d.mu.Lock()
 		d.problem = err
 		d.mu.Unlock()
@@ -234,26 +226,11 @@ func (d *DB) mayGiveUpDamaged(ctx context.Context, c *localCopy, own raft.Standi
 	return false
 }
 
-// moveAside keeps a closed file for the operator, and deletes its log.
-func (d *DB) moveAside(why string) error {
-	to := filepath.Join(d.cfg.Dir, asideDir, time.Now().UTC().Format("20060102-150405-")+why+".db")
-	err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o700), os.RemoveAll(filepath.Join(d.cfg.Dir, logDir)))
-	if err == nil {
-		err = sqldb.Move(d.cfg.file(), to)
-	}
-	if err == nil {
-		d.log.Error("this node's SQLite file is no copy of the calls database, and is moved aside",
-			"reason", why, "file", to)
-		wait.Wake(d.changed)
-	}
-	return err
-}
-
 // missingFile is the problem of a mesh in which no node has a copy.
 func (d *DB) missingFile() error {
 	lack := "no node has a copy of it"
-	if aside, _ := fs.Glob(os.DirFS(d.cfg.Dir), asideDir+"/*.db"); len(aside) > 0 { // The pattern is valid.
-		lack += ", only " + filepath.Join(d.cfg.Dir, aside[len(aside)-1])
+	if aside := d.asideFiles(); len(aside) > 0 {
+		lack += ", only " + aside[len(aside)-1]
 	}
 	return d.missing(lack)
 }

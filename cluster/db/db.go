@@ -97,6 +97,7 @@ type DB struct {
 
 	saved       Placement // the copy on disk; owned by Run
 	interimGone bool      // owned by keepCopy
+	asideDue    time.Time // owned by keepCopy
 	damagedAt   time.Time // owned by keepCopy; when this node last gave up a damaged file
 
 	mu          sync.Mutex
