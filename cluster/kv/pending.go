@@ -7,6 +7,7 @@ import (
 	"errors"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -54,6 +55,8 @@ func (st *state) copied(committed, pending Record) Record {
 		return shown(committed, pending)
 	case !st.current: // The group's table may be older than the copy.
 		return pending
+	case st.foreign && strings.HasPrefix(committed.Key, originPrefix):
+		return pending
 	}
 	return cmp.Or(committed, pending)
 }
@@ -75,7 +78,7 @@ func (s *Store) leaveGroupLocked() {
 	for r := range s.allCopied {
 		all.set(r.Key, r)
 	}
-	s.pending, s.current, s.settled, s.unimported = all, false, false, nil
+	s.pending, s.current, s.foreign, s.settled, s.unimported = all, false, false, false, nil
 }
 
 // markOrigin gives the group's table a mark, unless it has one.
@@ -90,13 +93,12 @@ func (s *Store) markOrigin(ctx context.Context) error {
 // settleLoop settles when the store has caught up with a group, and a while after records have become pending.
 func (s *Store) settleLoop(ctx context.Context) {
 	var due <-chan time.Time
-	var foreign string // a group that has turned out to share no origin with the copy
 	for {
 		s.mu.RLock()
 		settled, idle := s.settled, s.pending.Len() == 0
 		s.mu.RUnlock()
 		if !settled && s.raft.CaughtUp() && ctx.Err() == nil {
-			s.settle(ctx, &foreign)
+			s.settle(ctx)
 			continue
 		}
 		if due == nil && settled && !idle {
@@ -108,14 +110,14 @@ func (s *Store) settleLoop(ctx context.Context) {
 		case <-s.toSettle:
 		case <-due:
 			due = nil
-			s.settle(ctx, &foreign)
+			s.settle(ctx)
 		}
 	}
 }
 
 // settle makes one attempt to commit what is pending. The store counts as settled before the spaces whose pending
 // records readers see anyway, which may be large.
-func (s *Store) settle(ctx context.Context, foreign *string) {
+func (s *Store) settle(ctx context.Context) {
 	s.mu.Lock()
 	group := s.group
 	s.mu.Unlock()
@@ -127,27 +129,27 @@ func (s *Store) settle(ctx context.Context, foreign *string) {
 		s.mu.Unlock()
 		return
 	}
-	s.current, s.rewrite = true, s.rewrite || !s.current
-	st := s.clone()
+	if !s.current {
+		s.current, s.foreign, s.since, s.rewrite = true, true, s.index, true
+		for mark := range s.pending.All(originPrefix) {
+			s.foreign = s.foreign && s.records.Get(mark.Key).Version == 0
+		}
+	}
+	related := !s.foreign
 	s.mu.Unlock()
 	wait.Wake(s.toSave)
-	related := false
-	for mark := range st.pending.All(originPrefix) {
-		related = related || st.records.Get(mark.Key).Version != 0
-	}
-	if !related {
-		*foreign = group
-	} else if *foreign == group && !st.records.Upgraded { // There the first imported record makes the mark.
-		related = false
-	}
 	var failed error
 	for _, name := range keptSpaces {
 		if spaces[name].keep == keepHighest {
 			s.noteSettled(group, failed)
 		}
-		if failed == nil || name != SpaceOf(originPrefix) { // The marks say that the rest is there.
-			failed = errors.Join(failed, s.importSpace(ctx, group, name, related))
+		if name == SpaceOf(originPrefix) { // The marks say that the rest is there.
+			if failed != nil {
+				continue
+			}
+			s.noteRelated(group)
 		}
+		failed = errors.Join(failed, s.importSpace(ctx, group, name, related))
 	}
 	if failed != nil && ctx.Err() == nil {
 		s.log.Debug("pending records not committed", "err", failed)
@@ -190,6 +192,15 @@ func (s *Store) dropPending(group string, list []Record, all bool) {
 		if group == s.group && s.pending.Get(r.Key) == r && (all || seen) {
 			s.setLocked(&s.pending, r.Key, Record{})
 		}
+	}
+}
+
+func (s *Store) noteRelated(group string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if group == s.group && s.foreign {
+		s.foreign, s.rewrite = false, true
+		wait.Wake(s.toSave)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"log/slog"
+	"math"
 	"sync"
 
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -52,6 +53,10 @@ type state struct {
 	records Table // the group's
 	pending Table // those of kept spaces that the group may lack; until current, the node's whole copy
 	current bool  // records have caught up
+	// foreign is set while a copy that shares no origin with the group has records of a keepOnce space to give. Until then
+	// it takes none of the group's marks, so that the next process goes on with the import.
+	foreign bool
+	since   uint64 // the index at which records have caught up
 }
 
 // New returns a store that keeps its copy in a directory, or none if dir is empty. It fails if the copy cannot be read.
@@ -97,6 +102,16 @@ func (s *Store) Index() uint64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.index
+}
+
+// Since returns an index up to which the group's changes came before this node had caught up with it.
+func (s *Store) Since() uint64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if !s.current {
+		return math.MaxUint64
+	}
+	return s.since
 }
 
 // Await returns when Index has reached an index, or with the error of ctx.
@@ -243,7 +258,11 @@ func (s *Store) snapshot() *state {
 	return s.clone()
 }
 
-func (st *state) clone() *state { return &state{st.records.Clone(), st.pending.Clone(), st.current} }
+func (st *state) clone() *state {
+	other := *st
+	other.records, other.pending = st.records.Clone(), st.pending.Clone()
+	return &other
+}
 
 func (st *state) get(key string) Record { return shown(st.records.Get(key), st.pending.Get(key)) }
 

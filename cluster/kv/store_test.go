@@ -215,6 +215,24 @@ func TestCopyFillsANewGroupAndBringsNothingBack(t *testing.T) {
 	})
 }
 
+func TestInterruptedImportGoesOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		fill(t, joined(t, kvtest.NewGroup(), dir))
+		g, restored := kvtest.NewGroup(), backUp(t, dir)
+		other := joined(t, g, "")
+		set(t, other, "ingress/IN_3", ingress("IN_3", "three"))
+		g.Refuse(kvtest.ErrNoQuorum)
+		first := kvtest.Start(t, restored).Join(g)
+		synctest.Wait()
+		restarted := backUp(t, restored)
+		first.Cut()
+		g.Refuse(nil)
+		joined(t, g, restarted)
+		require.Equal(t, 3, other.Count("ingress"))
+	})
+}
+
 func TestTwoGroupsMeet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stays := kvtest.NewGroup()

@@ -74,5 +74,9 @@ func (t tombstones) Tombstones(id mesh.RoomID) (added, dropped uint64) {
 	if shard, ok := t.store.Shard04(tombstoneKey(id)); ok {
 		return shard.Version, shard.Version - min(shard.Version, kv.TombstonesPerShard04)
 	}
-	return t.store.Index(), t.store.Get(droppedKey).Version
+	// A room from before that may have the number of another group.
+	if dropped = t.store.Get(droppedKey).Version; dropped <= t.store.Since() {
+		dropped = 0
+	}
+	return t.store.Index(), dropped
 }
