@@ -26,14 +26,14 @@ func (s *Store) Remove(ctx context.Context, room mesh.RoomName, who mesh.Identit
 
 // Refuses reports whether a participant's token is revoked.
 func (s *Store) Refuses(room mesh.RoomName, who mesh.Identity, d mesh.TokenDate) bool {
-	all := keyOf(room, who)
-	switch {
-	case d.Start < s.before(all), d.Start < s.before(floorKey(all.project())):
-		return true
-	case d.Start > 0:
-		return d.Start < s.before(datedTokens.key(room, who))
+	scoped, date := datedTokens.key(room, who), d.Start
+	if d.Start <= 0 {
+		scoped, date = undatedTokens.key(room, who), d.Expiry
 	}
-	return d.Expiry < s.before(undatedTokens.key(room, who))
+	all := keyOf(room, who)
+	// Each key of the default project may look like another project's.
+	floor := max(s.before(floorKey(all.project())), s.before(floorKey(scoped.project())))
+	return d.Start < max(s.before(all), floor) || date < s.before(scoped)
 }
 
 // Deny takes permissions from a participant's tokens from before the cutoff, and from those of earlier calls. It
