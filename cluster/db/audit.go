@@ -18,6 +18,8 @@ type AuditLog struct {
 	caughtUp func() bool
 }
 
+var errErasuresUnknown = errors.New("the node cannot tell yet which users were erased")
+
 var _ audit.Database = (*AuditLog)(nil)
 
 // NewAuditLog adds its service to the cluster. caughtUp reports whether Deps.ErasedAt knows the latest erasures.
@@ -47,8 +49,10 @@ func (a *AuditLog) serve(ctx context.Context, r *audit.Request) (*audit.Response
 	switch {
 	case len(r.Write) > 0:
 		err = a.write(ctx, log, slices.Clone(r.Write))
+	case r.Erase != nil && r.Erase.ID == "" && (!a.caughtUp() || a.db.deps.ErasedAt == nil):
+		err = errErasuresUnknown
 	case r.Erase != nil:
-		out.Erased, err = log.Erase(ctx, *r.Erase)
+		out.Erased, out.Rest, err = log.Erase(ctx, *r.Erase, a.db.deps.ErasedAt)
 	case r.Find != nil:
 		out.Page, err = log.Find(ctx, r.Find)
 	case r.Expire > 0:
@@ -62,7 +66,7 @@ func (a *AuditLog) serve(ctx context.Context, r *audit.Request) (*audit.Response
 
 func (a *AuditLog) write(ctx context.Context, log sqldb.AuditLog, lines []audit.Line) error {
 	if !a.caughtUp() {
-		return errors.New("the node cannot tell yet which users were erased")
+		return errErasuresUnknown
 	}
 	if !a.db.IsPostgres() {
 		// The lines must not take the space that Raft, recordings and calls need.

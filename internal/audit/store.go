@@ -37,9 +37,18 @@ var ErrNoTable = errors.New("the database is on a node of release 0.4, and takes
 // Request asks a Database for one of its fields. It is JSON between nodes.
 type Request struct {
 	Write  []Line        `json:"write,omitempty"` // A line whose Position is taken changes nothing.
-	Erase  *Person       `json:"erase,omitempty"` // → Erased
+	Erase  *Erasure      `json:"erase,omitempty"` // → Erased, Rest
 	Find   *Query        `json:"find,omitempty"`  // → Page
 	Expire time.Duration `json:"expire_ns,omitempty"`
+}
+
+// Erasure asks for one step of an erasure, so that none takes long however many lines there are.
+type Erasure struct {
+	Person // empty for all who have a tombstone
+
+	// Where the step begins, at first zero.
+	Search int    `json:"search,omitempty"`
+	Before []byte `json:"before,omitempty"`
 }
 
 // Person is a user or an identity.
@@ -52,6 +61,8 @@ type Person struct {
 type Response struct {
 	Page   Page `json:"page,omitzero"`
 	Erased int  `json:"erased,omitempty"` // number of changed lines
+
+	Rest *Erasure `json:"rest,omitempty"` // the next step
 }
 
 // Store is a node's access to the audit log in the database. It is safe for concurrent use.
@@ -196,15 +207,19 @@ func (s *Store) Erase(ctx context.Context, who Person) (int, error) {
 	return waiting + stored, errors.Join(inFiles, inDatabase)
 }
 
-// EraseStored takes a person out of the lines in the database, and returns their number.
-func (s *Store) EraseStored(ctx context.Context, who Person) (int, error) {
-	a, err := s.db.Do(ctx, &Request{Erase: &who})
-	if errors.Is(err, ErrNoTable) {
-		return 0, nil
-	} else if err != nil {
-		return 0, err
+// EraseStored takes a person out of the lines in the database, and returns their number. With the zero Person it takes
+// everybody out of the lines from before their erasure.
+func (s *Store) EraseStored(ctx context.Context, who Person) (lines int, _ error) {
+	for step := (&Erasure{Person: who}); step != nil; {
+		a, err := s.db.Do(ctx, &Request{Erase: step})
+		if errors.Is(err, ErrNoTable) {
+			break
+		} else if err != nil {
+			return lines, err
+		}
+		lines, step = lines+a.Erased, a.Rest
 	}
-	return a.Erased, nil
+	return lines, nil
 }
 
 // Problem says why lines wait, or is empty. It is urgent if they are in memory only.

@@ -115,7 +115,8 @@ type Deps struct {
 	Mute func(ctx context.Context, room string, identities []string) error
 	// EraseAudit removes a user from the audit log and this node's files of it, and counts the lines. May be nil.
 	EraseAudit func(ctx context.Context, user string) (int, error)
-	// EraseStoredAudit is EraseAudit's part in the database, which no tombstone makes up for. May be nil.
+	// EraseStoredAudit is EraseAudit's part in the database, which no tombstone makes up for. With an empty user it
+	// applies the tombstones of all projects. May be nil.
 	EraseStoredAudit func(ctx context.Context, user string) (int, error)
 	// EraseRecordings deletes a user's own media from this node's recordings, and returns those that still have the user. Nil: there are none.
 	EraseRecordings func(ctx context.Context, user string) ([]string, error)

@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/logonce"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/services/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/services/calls/store"
@@ -39,6 +40,7 @@ type denyList struct {
 	clock   *cluster.Clock
 	log     *slog.Logger
 	write   func(context.Context, *store.Request) (*store.Response, error) // set by newDatabase
+	erase   func(context.Context, map[mesh.Project][]string) error         // set by newProjectSet
 
 	latest  atomic.Pointer[denyView]
 	writing [denylist.Shards]wait.Mutex
@@ -158,6 +160,11 @@ func (l *denyList) rebuild(ctx context.Context, origin int64) error {
 	}
 	if err := l.repeatBlocks(ctx, store.On(st), before, origin, &found); err != nil {
 		return fmt.Errorf("repeat the blocks that a restore has undone: %w", err)
+	}
+	if !before.builtFrom(origin) {
+		if err := l.repeatErasures(ctx, store.On(st), before, &found); err != nil {
+			return fmt.Errorf("repeat the erasures that a restore has undone: %w", err)
+		}
 	}
 	for n := range found {
 		if err := l.change(ctx, n, origin, func(s *denylist.Shard) { s.Rebuild(before.shards[n], found[n]) }); err != nil {

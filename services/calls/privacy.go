@@ -17,6 +17,9 @@ import (
 
 // Profile returns a user from the database, with the user's consents.
 func (s *Service) Profile(ctx context.Context, id string) (*user.User, []user.Consent, error) {
+	if !user.IsID(id) {
+		return nil, nil, errNoUser(id)
+	}
 	found, err := s.db.do(ctx, &store.Request{Users: []string{id}, Consents: id})
 	switch {
 	case err != nil:
@@ -29,7 +32,7 @@ func (s *Service) Profile(ctx context.Context, id string) (*user.User, []user.Co
 
 // EachCall calls f with every call of a user, newest first, and with the user's own quality in it.
 func (s *Service) EachCall(ctx context.Context, id string, f func(*call.Call, []call.Quality) error) error {
-	for q := (store.Query{User: id, Limit: MaxPage, Qualities: true}); ; {
+	for q := (store.Query{User: id, Limit: MaxPage, Qualities: true}); user.IsID(id); {
 		calls, qualities, err := s.page(ctx, q)
 		if err != nil || len(calls) == 0 {
 			return err
@@ -42,6 +45,7 @@ func (s *Service) EachCall(ctx context.Context, id string, f func(*call.Call, []
 			q.Before = c.ID
 		}
 	}
+	return nil
 }
 
 // Erasure is the receipt for an erased user. It is not kept.
@@ -70,7 +74,10 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	}
 	accounts := s.Realm() // Its tokens would make the user again.
 	accounts.Prepare = nil
-	hadAccount := accounts.Delete(ctx, id)
+	var hadAccount error = account.ErrNoAccount
+	if user.IsID(id) {
+		hadAccount = accounts.Delete(ctx, id)
+	}
 	if hadAccount != nil && !errors.Is(hadAccount, account.ErrNoAccount) {
 		return nil, hadAccount
 	}
@@ -98,24 +105,37 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	slices.Sort(receipt.Recordings)
 	slices.Sort(receipt.Nodes)
 	slices.Sort(receipt.Unreached)
-	if s.deps.EraseStoredAudit != nil {
+	found, err := s.eraseStored(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.policy.commitErasure(ctx, id, found); err != nil {
+		return nil, err
+	}
+	if s.deps.EraseStoredAudit != nil { // From now on the tombstone keeps further lines out.
 		lines, err := s.deps.EraseStoredAudit(ctx, id)
 		if receipt.AuditLines += lines; err != nil {
 			return nil, errNoDatabase
 		}
-	}
-	found, err := s.db.do(ctx, &store.Request{Users: []string{id}, Erase: id})
-	if err != nil || found.Erased == nil {
-		return nil, errNoDatabase
-	}
-	if err := s.policy.commitErasure(ctx, id, found); err != nil {
-		return nil, err
 	}
 	receipt.At, receipt.Erased = s.clock.Now(), *found.Erased
 	if hadAccount == nil {
 		receipt.Erased.Accounts++
 	}
 	return receipt, nil
+}
+
+// eraseStored removes a user from the database. The response has the user as last stored, if there was one.
+func (s *Service) eraseStored(ctx context.Context, id string) (*store.Response, error) {
+	erase := &store.Request{Erase: id}
+	if user.IsID(id) {
+		erase.Users = []string{id}
+	}
+	found, err := s.db.do(ctx, erase)
+	if err != nil || found.Erased == nil {
+		return nil, errNoDatabase
+	}
+	return found, nil
 }
 
 // eraseFromLiveCalls declines the rings of a user, and has the nodes of the calls that go on erase the user from them.

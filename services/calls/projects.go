@@ -57,6 +57,7 @@ func newProjectSet(sh *shared, deps Deps, pusher *push.Pusher, log *slog.Logger)
 		ending:   map[mesh.Project]<-chan struct{}{},
 		kept:     readKeptCalls(deps.Dir, log),
 	}
+	ps.database.deny.erase = ps.eraseAgain
 	sc := newScope(context.Background(), sh, mesh.DefaultProject, &deps, log)
 	ps.root = newService(ps, sc, deps, ps.service, pusher)
 	ps.present.Store(&map[mesh.Project]*Service{mesh.DefaultProject: ps.root})

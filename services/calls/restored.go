@@ -11,7 +11,8 @@ import (
 	"github.com/meridian-sfu/meridian/services/calls/user"
 )
 
-// This file keeps a restore of the database from undoing what the nodes still know: withdrawn links, and blocks.
+// This file keeps a restore of the database from undoing what the nodes still know: withdrawn links, blocks and
+// erasures.
 
 // withdrawalPeriod is the time in which store.MaxLinks withdrawals of a user are revoked. Further ones are only in the
 // database, so that no user fills the mesh's list.
@@ -107,4 +108,59 @@ func (l *denyList) repeatBlocks(
 		}
 	}
 	return nil
+}
+
+// repeatErasures erases everybody again whom another database than the list's has from before their erasure.
+func (l *denyList) repeatErasures(ctx context.Context, st *store.Store, list *denyView, found *foundEntries) error {
+	if (Tombstones{list: list}).Digest() == 0 {
+		return nil
+	}
+	back, returned := map[mesh.Project][]string{}, map[denylist.Key]bool{}
+	if err := st.EachUser(ctx, func(p mesh.Project, u *user.User) {
+		if k := denylist.KeyOf(p, u.ID); u.Version < list.entry(k).Erased {
+			back[p] = append(back[p], u.ID)
+		} else if list.entry(k).Erased != 0 {
+			returned[k] = true
+		}
+	}); err != nil {
+		return err
+	}
+	if err := st.EachWithTimelines(ctx, func(p mesh.Project, id string, firstEnd int64) {
+		if k := denylist.KeyOf(p, id); firstEnd < list.entry(k).Erased && !returned[k] {
+			back[p] = append(back[p], id)
+		}
+	}); err != nil {
+		return err
+	}
+	for p, ids := range back {
+		for _, id := range ids {
+			k := denylist.KeyOf(p, id)
+			delete(found[k.Shard()], k)
+		}
+	}
+	return l.erase(ctx, back)
+}
+
+// eraseAgain is denyList.erase. Others' blocks of a user stay, since the first erasure may have kept them.
+func (ps *projectSet) eraseAgain(ctx context.Context, people map[mesh.Project][]string) error {
+	for p, ids := range people {
+		s := ps.root.Of(p)
+		if s == nil { // The project is deleted with all its rows.
+			continue
+		}
+		for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+			_, err := s.eraseStored(ctx, id)
+			if err == nil && user.IsID(id) {
+				err = s.delist(ctx, store.Delisting{User: id, KeepBlocks: true}, new(Erasure))
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	if ps.deps.EraseStoredAudit == nil {
+		return nil
+	}
+	_, err := ps.deps.EraseStoredAudit(ctx, "")
+	return err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/services/calls/store"
+	"github.com/meridian-sfu/meridian/services/calls/user"
 	"github.com/meridian-sfu/meridian/tenant/account"
 )
 
@@ -30,6 +31,9 @@ func errNoSuchUser(id, hint string) *Refusal {
 // It refuses an unknown ID that is somebody's name. With mustExist it refuses every ID of which nothing is stored: a
 // backend may erase a user who never got here, but from a person that is a typing error.
 func (s *Service) Retire(ctx context.Context, who Who, mustExist bool) (*Erasure, error) {
+	if !user.IsID(who.User) { // No list has it, and it is nobody's name.
+		return s.Erase(ctx, who.User)
+	}
 	known, err := s.checkErasure(ctx, who)
 	if err != nil {
 		return nil, err

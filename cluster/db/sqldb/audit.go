@@ -16,6 +16,8 @@ const (
 	// One request searches at most so many lines, and returns about so many bytes of them.
 	auditSearchRows = 100 * auditScanRows
 	auditPageBytes  = 4 << 20
+	// auditEraseQueries limits a step of an erasure. Each query may be followed by a write.
+	auditEraseQueries = 12
 )
 
 // auditKeyColumns has the order of audit.Line.NameKeys.
@@ -108,34 +110,49 @@ func (a AuditLog) Find(ctx context.Context, q *audit.Query) (audit.Page, error) 
 	return page, nil
 }
 
-// Erase takes a person out of all lines, and returns the number of those that it has changed.
-func (a AuditLog) Erase(ctx context.Context, who audit.Person) (total int, _ error) {
-	for _, column := range auditKeyColumns {
-		for _, k := range []string{audit.NameKey(who.ID), audit.CutKey} {
-			where := Where{}.And(`project = ?`, string(who.Project)).And(column+` = ?`, []byte(k))
-			for before, more := "", true; more; {
-				rows, err := a.latest(ctx, where, before, RowsPerTransaction)
-				if err != nil {
-					return total, err
-				}
-				changed, overtaken, err := a.eraseIn(ctx, rows, who.ID)
-				if total += changed; err != nil {
-					return total, err
-				}
-				if more = overtaken || len(rows) == RowsPerTransaction; more && !overtaken {
-					before = rows[len(rows)-1].position
-				}
+// Erase makes a step of an erasure. It returns the number of the lines that it has changed, and the next step or nil.
+// erasedAt is for an erasure without a person.
+func (a AuditLog) Erase(
+	ctx context.Context, step audit.Erasure, erasedAt audit.ErasedAt,
+) (total int, rest *audit.Erasure, _ error) {
+	searches, edit := []Where{{}}, func(l *audit.Line) bool { return l.EraseEarlier(erasedAt) }
+	if step.ID != "" {
+		searches, edit = nil, func(l *audit.Line) bool { return l.Erase(step.ID) }
+		for _, column := range auditKeyColumns {
+			for _, k := range []string{audit.NameKey(step.ID), audit.CutKey} {
+				searches = append(searches, Where{}.And(`project = ?`, string(step.Project)).And(column+` = ?`, []byte(k)))
 			}
 		}
 	}
-	return total, nil
+	for range auditEraseQueries {
+		if step.Search < 0 || step.Search >= len(searches) {
+			return total, nil, nil
+		}
+		rows, err := a.latest(ctx, searches[step.Search], string(step.Before), RowsPerTransaction)
+		if err != nil {
+			return total, nil, err
+		}
+		changed, overtaken, err := a.eraseIn(ctx, rows, edit)
+		switch total += changed; {
+		case err != nil:
+			return total, nil, err
+		case overtaken:
+		case len(rows) == RowsPerTransaction:
+			step.Before = []byte(rows[len(rows)-1].position)
+		default:
+			step.Search, step.Before = step.Search+1, nil
+		}
+	}
+	return total, &step, nil
 }
 
 // eraseIn changes a row only if it is as it was read, so that it undoes no other erasure.
-func (a AuditLog) eraseIn(ctx context.Context, rows []auditRow, id string) (changed int, overtaken bool, _ error) {
+func (a AuditLog) eraseIn(
+	ctx context.Context, rows []auditRow, edit func(*audit.Line) bool,
+) (changed int, overtaken bool, _ error) {
 	var updates [][]any
 	for _, row := range rows {
-		if l, ok := audit.Decode([]byte(row.text)); ok && l.Erase(id) {
+		if l, ok := audit.Decode([]byte(row.text)); ok && edit(&l) {
 			updates = append(updates, append(auditKeys(&l), Encode(&l), []byte(row.position), row.text))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/calls"
 	"github.com/meridian-sfu/meridian/services/calls/call"
 	"github.com/meridian-sfu/meridian/services/calls/store"
@@ -57,6 +58,15 @@ func (r *request) subject() error {
 		r.who.User = id
 	}
 	return r.checkGuest()
+}
+
+// person is subject for a request that a backend may also make for anybody who has only joined rooms.
+func (r *request) person() error {
+	if id, err := mesh.ParseIdentity(r.PathValue("id")); err == nil && r.who.Backend && !user.IsID(string(id)) {
+		r.who.User = string(id)
+		return nil
+	}
+	return r.subject()
 }
 
 // update changes the user of a request. where is what the application calls the place where the user decided it.
@@ -187,7 +197,7 @@ func (a *API) putPresence(r *request) (any, error) {
 }
 
 func (a *API) erase(r *request) (any, error) {
-	if err := r.subject(); err != nil {
+	if err := r.person(); err != nil {
 		return nil, err
 	}
 	receipt, err := r.calls.Retire(r.context(), r.who, r.admin != "")
@@ -201,7 +211,7 @@ func (a *API) erase(r *request) (any, error) {
 
 // export writes one JSON object, page by page. If the database fails halfway, the response is aborted, so that no file looks complete that is not.
 func (a *API) export(r *request) (any, error) {
-	if err := r.subject(); err != nil {
+	if err := r.person(); err != nil {
 		return nil, err
 	}
 	u, consents, err := r.calls.Profile(r.Context(), r.who.User)
@@ -213,11 +223,12 @@ func (a *API) export(r *request) (any, error) {
 		}
 	}
 	var links []store.Link
-	if err == nil {
+	isUser := user.IsID(r.who.User)
+	if err == nil && isUser {
 		links, err = r.calls.Links(r.Context(), r.who.User)
 	}
 	parts := map[string]any{}
-	if err == nil {
+	if err == nil && isUser {
 		err = exportAccount(r, parts)
 	}
 	if a.audit(r, audit.UserExport, "", err); err != nil {

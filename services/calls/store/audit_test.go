@@ -98,9 +98,13 @@ func TestErasureFindsEveryAuditLine(t *testing.T) {
 		var wg sync.WaitGroup
 		for _, id := range ids { // at once, as several nodes do
 			wg.Go(func() {
-				changed, err := log.Erase(t.Context(), audit.Person{ID: id})
-				assert.NoError(t, err)
-				assert.Positive(t, changed)
+				total := 0
+				for step := (&audit.Erasure{Person: audit.Person{ID: id}}); step != nil; {
+					changed, rest, err := log.Erase(t.Context(), *step, nil)
+					assert.NoError(t, err)
+					total, step = total+changed, rest
+				}
+				assert.Positive(t, total)
 			})
 		}
 		wg.Wait()

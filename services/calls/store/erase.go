@@ -6,6 +6,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/services/calls/user"
 )
 
 // Erased counts what an erasure removed.
@@ -38,11 +39,17 @@ func (sc scope) erase(ctx context.Context, id string, out *Response) error {
 		before := count
 		err := sc.do(ctx, sqldb.KindSweep, "", func(s *session) (err error) {
 			count = before // an earlier attempt may have counted
+			eraseLegs := s.EraseLegs(id)
+			// Only timelines have such an identity. It may have a NUL, which PostgreSQL refuses in a text.
+			if !user.IsID(id) {
+				err = s.Send()
+				more = err == nil && eraseLegs(&count.Timelines, &count.TimelineBlocks)
+				return err
+			}
 			var traces []string
 			s.Texts(&traces, `SELECT id FROM users WHERE id = ?
 			UNION ALL SELECT user_id FROM call_users WHERE user_id = ? LIMIT 1`,
 				s.Stored(id), s.Stored(id))
-			eraseLegs := s.EraseLegs(id)
 			if more, err = s.eraseFromCalls(id, &count); err != nil {
 				return err
 			}

@@ -59,3 +59,38 @@ func (s *Store) scan(ctx context.Context, all bool, f func(mesh.Project, *user.U
 		}
 	}
 }
+
+// EachWithTimelines calls f with each identity and each user that has timelines, and the time at which the first of
+// these has ended, in Unix milliseconds.
+func (s *Store) EachWithTimelines(ctx context.Context, f func(p mesh.Project, id string, firstEnd int64)) error {
+	type row struct {
+		id    string
+		until int64
+	}
+	for _, column := range []string{"identity", "user_id"} {
+		query := `SELECT ` + column + `, min(until) FROM session_legs WHERE ` + column + ` > ?
+			GROUP BY ` + column + ` ORDER BY ` + column + ` LIMIT ?`
+		for after, more := "", true; more; {
+			var page []row
+			if err := s.engine.Do(ctx, sqldb.KindReadTimelines, "", func(s *sqldb.Session) error {
+				var id []byte
+				var until int64
+				page = nil // An earlier attempt may have left some.
+				s.Each(query, []any{[]byte(after), usersPerPage}, []any{&id, &until}, func() error {
+					page = append(page, row{string(id), until})
+					return nil
+				})
+				return nil
+			}); err != nil {
+				return err
+			}
+			for _, r := range page {
+				project, id := mesh.Unqualify(r.id)
+				f(project, id, r.until)
+				after = r.id
+			}
+			more = len(page) == usersPerPage
+		}
+	}
+	return nil
+}

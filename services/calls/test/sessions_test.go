@@ -2,6 +2,8 @@ package test
 
 import (
 	"fmt"
+	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -120,5 +122,14 @@ func TestTimelinesAreExportedAndErased(t *testing.T) {
 		require.Equal(t, []string{"bob"}, m.c.visitors())
 		require.Equal(t, 1, decode[calls.Erasure](t, backend.ok("DELETE", "/v1/users/bob", "").text).Erased.Timelines)
 		backend.refused(404, "no_user", "GET", "/v1/users/bob/export", "")
+
+		// No user can have these identities.
+		for _, identity := range []string{"a\tb", "a\x00b", "\x1fdefault/c", strings.Repeat("é", mesh.MaxNameLength/2)} {
+			require.NoError(t, m.b.write(timelineOf(identity)))
+			path := "/v1/users/" + url.PathEscape(identity)
+			require.Len(t, decode[export](t, backend.ok("GET", path+"/export", "").text).Sessions, 1)
+			require.Equal(t, 1, decode[calls.Erasure](t, backend.ok("DELETE", path, "").text).Erased.Timelines)
+			require.Empty(t, m.c.visitors())
+		}
 	})
 }

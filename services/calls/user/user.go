@@ -91,6 +91,9 @@ func CheckID(what, id string) error {
 	return CheckText(what, id, MaxIDBytes)
 }
 
+// IsID reports whether a user can have an ID. The identity of a participant may be longer, and have control characters.
+func IsID(id string) bool { return CheckID("", id) == nil }
+
 // CheckText returns an error if a text is too long, or no printable UTF-8.
 func CheckText(what, text string, most int) error {
 	switch {
