@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/tenant/project"
 	"github.com/meridian-sfu/meridian/tenant/token"
@@ -67,7 +68,9 @@ func TestWebhookSignerStaysUntilItIsRemoved(t *testing.T) {
 			all[key] = "secret of " + key
 		}
 		signer.keys.setConfigured(all)
-		signer.load()
+		store, err := kv.New(nil, "", signer.log)
+		require.NoError(t, err)
+		signer.load(store)
 		key, secret := signer.keyFor(named)
 		require.Equal(t, all[key], secret)
 		return key

@@ -159,6 +159,7 @@ func (a *assembly) components() []component {
 		{"calls", services.calls.Run},
 		{"sessions", services.sessions.Run},
 		{"erasures", services.eraser.run},
+		{"webhook signer", func(ctx context.Context) error { return a.signer.run(ctx, m.raft.Store()) }},
 		{"broadcasts", services.broadcasts.Service.Run},
 		{"projects", m.registry.Run},  // It stops before the parts whose data it purges.
 		{"meter", services.meter.Run}, // So does this.

@@ -145,7 +145,7 @@ func newWebhooks(p *process, m *meshLayer, dir *directory.Directory) (*webhook.W
 	wc := webhook.DefaultConfig()
 	wc.Receivers, wc.Dir = p.cfg.Webhooks, filepath.Join(p.cfg.DataDir, "webhooks")
 	wc.Networks = p.cfg.Media.Recording.WebhookNetworks
-	p.signer.load() // It writes to the data directory, which Raft has locked by now.
+	p.signer.load(m.raft.Store()) // It writes to the data directory, which Raft has locked by now.
 	ends := bridge.NewEndEvents(dir)
 	return webhook.New(wc, webhook.Deps{
 		Cluster: m.cluster, Joined: m.cluster.Quorum, Projects: p.projects, Ended: ends.Ended, Execute: ends.Execute,

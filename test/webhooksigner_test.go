@@ -2,6 +2,8 @@ package test
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,9 +15,11 @@ import (
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/tenant/token"
 	"github.com/meridian-sfu/meridian/test/support/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 func TestKeyAddedToTheFileDoesNotSignWebhooks(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		var signer atomic.Value
 		receiver := testbubble.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -23,13 +27,24 @@ func TestKeyAddedToTheFileDoesNotSignWebhooks(t *testing.T) {
 				signer.Store(signature.APIKey())
 			}
 		}))
-		n := startMeshWith(t, func(c *node.Config) {
+		nodes := startMeshWith(t, func(c *node.Config) {
 			c.Webhooks = []node.Webhook{{URL: receiver.URL}}
 			c.ReadKeys = func() (token.Keys, error) { return token.Keys{testKey: testSecret, "0-new": testSecret + "2"}, nil }
-		}, "us-east")[0]
-		time.Sleep(10 * time.Second)
-		join(t, n, "room", "alice", personOptions{silent: true})
-		require.Eventually(t, func() bool { return signer.Load() != nil }, patience(t), 100*time.Millisecond)
-		require.Equal(t, testKey, signer.Load())
+		}, "us-east", "eu-west", "ap-south")
+		signerOf := func(n *testNode, room string) any {
+			time.Sleep(20 * time.Second)
+			signer.Store("")
+			join(t, n, room, "alice", personOptions{silent: true})
+			require.Eventually(t, func() bool { return signer.Load() != "" }, patience(t), 100*time.Millisecond)
+			return signer.Load()
+		}
+		require.Equal(t, testKey, signerOf(nodes[0], "first"))
+
+		// This node has never run without the new key.
+		cfg := nodes[1].cfg
+		nodes[1].stop()
+		require.NoError(t, os.RemoveAll(filepath.Join(cfg.DataDir, "webhooks")))
+		cfg.Keys, _ = cfg.ReadKeys()
+		require.Equal(t, testKey, signerOf(runReady(t, cfg), "second"))
 	})
 }
