@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -65,6 +66,13 @@ func withdrawRightsAfterABackup(t *testing.T) *rights {
 	require.NoError(t, err)
 	r.watch = succeeds[struct{ ID, Code string }](t, n, r.host, "POST", "/v1/broadcasts", "{}")
 	succeeds[any](t, n, userToken(t, "spam"), "PUT", "/v1/users/me", `{"name":"Spam"}`)
+	succeeds[any](t, n, r.phone.Token, "PUT", "/v1/users/me", `{"contacts":["bob","spam"]}`)
+	join(t, n, "lobby", "visitor", personOptions{silent: true}).Disconnect()
+	_, err = n.roomService().RemoveParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: "r", Identity: "visitor"})
+	require.Error(t, err)
+	time.Sleep(3 * time.Second)
+	require.Contains(t, n.asOperator(t, "GET", "/v1/audit", ""), "visitor")
+	require.NotEmpty(t, n.storedTimelines(t, "lobby"))
 	r.archive, _ = n.fetchBackup(t, func() {})
 
 	for _, device := range succeeds[account.View](t, n, r.phone.Token, "GET", "/v1/account", nil).Devices {
@@ -73,6 +81,7 @@ func withdrawRightsAfterABackup(t *testing.T) *rights {
 		}
 	}
 	require.Empty(t, n.refusalCode(t, testAdminToken, "DELETE", "/v1/users/bob?project=default", nil))
+	require.Empty(t, n.refusalCode(t, testAdminToken, "DELETE", "/v1/users/visitor?project=default", nil))
 	require.Empty(t, n.refusalCode(t, r.phone.Token, "DELETE", "/v1/links/"+r.gone.ID, nil))
 	require.Empty(t, n.refusalCode(t, r.host, "DELETE", "/v1/broadcasts/"+r.watch.ID, nil))
 	require.Empty(t, n.refusalCode(t, r.phone.Token, "PUT", "/v1/users/me", `{"blocked":["spam"]}`))
@@ -125,7 +134,12 @@ func TestRestoredDatabaseBringsBackNoRightThatANodeKnowsToBeWithdrawn(t *testing
 			_, links = n.ask(t, r.host, "GET", "/v1/broadcasts", "")
 			assert.NotContains(t, links, r.watch.ID)
 			_, me := n.ask(t, r.phone.Token, "GET", "/v1/users/me", "")
-			assert.Contains(t, me, `"blocked":["spam"]`)
+			assert.Contains(t, me, `"contacts":["spam"],"blocked":["spam"]`)
+			assert.NotContains(t, n.asOperator(t, "GET", "/v1/audit", ""), "visitor")
+			assert.Empty(t, n.storedTimelines(t, "lobby"))
+			assert.Equal(t, "unauthorized", n.refusalCode(t, r.olga.Token, "GET", "/v1/operators", nil), "she is held")
+			backend := backendClock(0).mint(t, "", token.Grant{RoomCreate: true})
+			assert.Equal(t, "no_user", n.refusalCode(t, backend, "GET", "/v1/users/bob/export", nil))
 			assert.Equal(t, "no_user", n.refusalCode(t, userToken(t, "spam"), "POST", "/v1/calls", `{"to":["alice"]}`))
 		}
 		r.olgaIsHeld(t, r.nodes[1])

@@ -128,6 +128,33 @@ func TestEveryFixedNodeKeepsTheBackups(t *testing.T) {
 	})
 }
 
+func TestBackupsFollowTheRegionOfTheDatabase(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMeshWith(t, func(c *node.Config) {
+			c.Projects.SealKey, c.Backup.Every = strings.Repeat("s", 32), time.Minute
+			c.Calls.DatabaseNode = "eu-west"
+			c.Backup.OrOnNodes(c.Stores())
+			require.NoError(t, os.MkdirAll(c.Backup.Storage.Folder, 0o700))
+			if c.Region == "us-east" {
+				require.NoError(t, os.WriteFile(filepath.Join(c.Backup.Storage.Folder, "mesh-19990101T000000Z.tar"), nil, 0o600))
+			}
+		}, "eu-west", "eu-west", "eu-west", "us-east")
+		succeeds[any](t, nodes[0], userToken(t, "ada"), "PUT", "/v1/users/me", `{"name":"Ada"}`)
+		time.Sleep(15 * time.Second)
+		kill(t, nodes[0])
+		time.Sleep(3 * time.Minute)
+		made, _ := filepath.Glob(filepath.Join(nodes[1].cfg.Backup.Storage.Folder, "*.tar"))
+		require.NotEmpty(t, made)
+		latest, err := time.Parse("mesh-20060102T150405Z.tar", filepath.Base(made[len(made)-1]))
+		require.NoError(t, err)
+		require.WithinDuration(t, time.Now(), latest, time.Minute)
+		left, err := os.ReadDir(nodes[3].cfg.Backup.Storage.Folder)
+		require.NoError(t, err)
+		require.Empty(t, left)
+	})
+}
+
 // Only one node may have the credentials, or be in the right region.
 func TestBackupsOnTheNodesGiveWayToAStorage(t *testing.T) {
 	testneed.SlowWithRace(t)

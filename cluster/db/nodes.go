@@ -74,6 +74,13 @@ func (d *DB) Holders() []mesh.NodeID {
 // eligibility returns the test for the members that may have a copy now.
 func (d *DB) eligibility() func(mesh.NodeInfo) bool {
 	copies, upgrading := d.Status().Copies, d.upgrading()
+	if upgrading {
+		return func(m mesh.NodeInfo) bool { return slices.Contains(copies, m.ID) }
+	}
+	return d.inRegions(copies)
+}
+
+func (d *DB) inRegions(copies []mesh.NodeID) func(mesh.NodeInfo) bool {
 	var regions []mesh.Region // with Config.Node: its own, or while it is away those that have a copy
 	if named := d.member(d.cfg.Node); named.ID != "" {
 		regions = append(regions, named.Region)
@@ -83,11 +90,13 @@ func (d *DB) eligibility() func(mesh.NodeInfo) bool {
 		}
 	}
 	return func(m mesh.NodeInfo) bool {
-		if upgrading {
-			return slices.Contains(copies, m.ID)
-		}
 		return d.cfg.Regions.Allows(m.Region) && (d.cfg.Node == "" || slices.Contains(regions, m.Region))
 	}
+}
+
+// MayHaveRows reports whether this node is in a region that the operator has chosen for the database, if any.
+func (d *DB) MayHaveRows() bool {
+	return d.IsPostgres() || d.cfg.Node == "" || d.inRegions(d.Status().Copies)(d.member(d.self))
 }
 
 // hostOrFounder returns the node to ask first. It is empty if no node may found the database.

@@ -52,8 +52,9 @@ var dataFolder = map[string]treatment{
 	"networks": copied, "usage.json": copied, "meter.json": copied, "key-uses.json": copied,
 	"projects.json": copied, "ingresses": copied, "revocations": copied, // in place of the store, from release 0.4
 	kv.FileName: copied, sharedconfig.FileName: copied, // encrypted at rest; the node puts their records into Raft again
-	"webhooks": parent, webhooksFile: copied, // A node drops a last line that is not whole.
-	"calls": parent, keeperFile: copied, hadFile: copied,
+	"webhooks": parent, "webhooks/signer": copied,
+	webhooksFile: copied, // A node drops a last line that is not whole.
+	"calls":      parent, keeperFile: copied, hadFile: copied,
 	"recorder": parent, listFolder: copied, recordingsFolder: recordings,
 	"mesh-ca": secret, "acme": secret,
 	"node.key": identity, "node.crt": identity, "ca.crt": identity,
@@ -68,7 +69,6 @@ var dataFolder = map[string]treatment{
 	replicaFolder:         anew,                        // The dump has what its log has committed.
 	"calls/aside":         anew,                        // These files are not the mesh's database.
 	"public-address":      anew,                        // The machine may be another one.
-	"webhooks/signer":     anew,                        // Release 0.3 would refuse an archive with it.
 	"recorder/spool":      anew, "recorder/work": anew, // They belong to recordings that have not ended.
 	"recorder/copies":  anew, // The nodes that list these recordings send them again.
 	"recorder/mirrors": anew, // So they do these, with their files.

@@ -69,38 +69,63 @@ func (l *listed) isAfter(old *listed) bool {
 
 // choose keeps the recordings that a node in a region may have, or only the pinned ones among them.
 func (h *inheritance) choose(region mesh.Region, onlyPinned bool) {
-	var here, elsewhere []*recording.Recording
-	maps.DeleteFunc(h.entries, func(_ string, l *listed) bool {
-		switch r := &l.Recording; {
-		case r.Regions == "":
-			return onlyPinned
-		case r.Regions.Allows(region):
-			here = append(here, r)
-			return false
-		default:
-			elsewhere, h.otherPins = append(elsewhere, r), append(h.otherPins, string(r.Regions))
-			return true
+	var all []*recording.Recording
+	chosen := map[*recording.Recording]bool{}
+	for _, name := range slices.Sorted(maps.Keys(h.entries)) {
+		r := &h.entries[name].Recording
+		if all, chosen[r] = append(all, r), r.Regions.Allows(region) && (r.Regions != "" || !onlyPinned); !chosen[r] {
+			delete(h.entries, name)
 		}
-	})
+		if !r.Regions.Allows(region) {
+			h.otherPins = append(h.otherPins, string(r.Regions))
+		}
+	}
 	h.targets = map[entry]string{}
-	first := map[string]recordedFile{}
+	first, owners := map[string]recordedFile{}, map[entry]*recording.Recording{}
+	apart := map[*recording.Recording]bool{}
 	for _, f := range h.files {
-		has := func(r *recording.Recording) bool { return r.HasFile(f.name) }
+		owner, isCopy := ownerOf(f.entry, all)
 		what, isClaim := recording.Contested(f.name)
-		if slices.ContainsFunc(elsewhere, has) || onlyPinned && !isClaim && !slices.ContainsFunc(here, has) {
+		if isCopy || owner != nil && !chosen[owner] || onlyPinned && !isClaim && owner == nil {
 			continue
 		}
 		switch other, taken := first[what]; {
 		case !taken || other.node == f.node:
 			first[what], h.targets[f.entry] = f, f.name
-		case isClaim || other.size == f.size && other.sum == f.sum:
+		case isClaim:
+			continue
+		case owner != nil && owner != owners[other.entry]:
+			h.targets[f.entry], apart[owner] = f.name, true
+			h.renamed = append(h.renamed, owner.NameApart(f.name))
+		case other.size == f.size && other.sum == f.sum:
 			continue
 		default:
 			h.targets[f.entry] = path.Join(path.Dir(f.name), string(f.node)+"-"+path.Base(f.name))
 			h.renamed = append(h.renamed, h.targets[f.entry])
 		}
-		h.bytes += f.size
+		h.bytes, owners[f.entry] = h.bytes+f.size, owner
 	}
+	for e, owner := range owners {
+		if apart[owner] {
+			h.targets[e] = owner.NameApart(h.targets[e])
+		}
+	}
+	for r := range apart {
+		r.Apart = true
+	}
+}
+
+// ownerOf returns the recording that a file is of, or nil. isCopy says that the file is one that a recording has left
+// behind when another node adopted it.
+func ownerOf(f entry, all []*recording.Recording) (owner *recording.Recording, isCopy bool) {
+	for _, r := range all {
+		if r.HasFile(f.name) && (owner == nil || r.Node == f.node) {
+			owner = r
+		}
+	}
+	return owner, owner == nil && slices.ContainsFunc(all, func(r *recording.Recording) bool {
+		return r.Apart && r.Placed(false).HasFile(f.name)
+	})
 }
 
 // writeList lists the chosen recordings as those of a node.

@@ -68,6 +68,30 @@ func TestOneNodeGetsTheRecordingsOfAll(t *testing.T) {
 	require.Contains(t, fmt.Sprint(restored.Done), "the 2 recordings of node old-0 are restored with that node")
 }
 
+func TestEveryInheritedFileHasItsRecording(t *testing.T) {
+	entry := func(id, node, more string) string {
+		return fmt.Sprintf(`{"Format":1,"Recording":{"ID":%q,"Node":%q,"EndedAt":"2026-01-01T01:00:00Z",%s
+			"Request":{"Job":{"Outputs":[{"Path":"%s.mp4"}]}},"Results":[{"Path":"%[4]s.mp4","Size":4}]}}`,
+			id, node, more, id[:len("EG_talk")])
+	}
+	archive := meshArchive(t, map[string]string{
+		"recorder/list/EG_talk1.json": entry("EG_talk1", "old-0", ""),
+		"recordings/EG_talk.mp4":      "of 1",
+		"recordings/EG_pin1/x":        "left behind", "recordings/EG_pin1.mp4": "left behind",
+	}, map[string]string{
+		"recorder/list/EG_talk2.json": entry("EG_talk2", "old-1", ""),
+		"recordings/EG_talk.mp4":      "of 2", "recordings/EG_talk2/x": "leg",
+		"recorder/list/EG_pin1.json":            entry("EG_pin1", "old-1", `"Apart":true,"Regions":"ap-south",`),
+		"recordings/.mirrors/EG_pin1/EG_pin1/x": "adopted",
+	})
+	n := emptyNode(t)
+	require.NoError(t, restoreInto(t, n, archive, everything))
+	require.Equal(t, map[string]string{
+		"EG_talk.mp4": "of 1", ".mirrors/EG_talk2/EG_talk.mp4": "of 2", ".mirrors/EG_talk2/EG_talk2/x": "leg",
+	}, filesIn(t, n.path(recordingsFolder)))
+	require.Contains(t, filesIn(t, n.path(listFolder))["EG_talk2.json"], `"Apart":true`)
+}
+
 func TestKeyInTheSharedConfigurationIsStoredBesideTheBackup(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		dir, name := t.TempDir(), time.Unix(0, 0).UTC().Format(nameLayout)

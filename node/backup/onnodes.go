@@ -30,6 +30,7 @@ const (
 	leftoverLife = 14 * 24 * time.Hour
 )
 
+// leanReason marks the manifest of such a backup, and so is part of its format.
 const leanReason = "a backup on the nodes has none: name a backup.storage, or run 'meridian backup'"
 
 // dumpLean wraps a function that writes a dump, and leaves out the timelines, of which some are of pinned rooms.
@@ -61,13 +62,6 @@ func (w sparingWriter) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return w.to.Write(p)
-}
-
-// mayKeep reports whether this node may have the database's rows: an operator who has placed the database has chosen
-// its region.
-func (s *Scheduler) mayKeep() bool {
-	n := &s.service.node
-	return n.Postgres != "" || n.DatabaseNode == "" || s.service.deps.Cluster.Inside(mesh.Pin(n.Region), n.DatabaseNode)
 }
 
 // allKnowLean reports false during an upgrade from release 0.4, whose nodes would send all they have.

@@ -138,6 +138,10 @@ func (r *restore) check(ctx context.Context, parts Parts) (err error) {
 	r.allNodes = parts.Data && (parts.AllNodes || whole && r.Manifest.node(r.node.ID) == nil)
 	if r.allNodes || parts.Pinned {
 		r.heir = heir
+		if r.Manifest.isLean() && !r.node.shares() && len(heir.entries) > 0 {
+			r.say("warning: %d recordings are not restored: a backup on the nodes lacks their files", len(heir.entries))
+			clear(heir.entries)
+		}
 		heir.choose(r.node.Region, !parts.Data)
 	}
 	if parts.Data {
@@ -287,6 +291,11 @@ func (r *restore) write(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if r.database && r.info == nil && (!postgres || hasFiles(n.path("ownership"))) && !hasFiles(n.path(roomsFile)) {
+		if err := r.leaveForStart(restoredRooms{Restored: time.Now()}); err != nil {
+			return err
+		}
+	}
 	if r.info == nil && r.storage == nil && r.heir == nil {
 		return nil
 	}
@@ -416,16 +425,24 @@ func writeFile(root *os.Root, name string, content io.Reader) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
+// leaveForStart stores what the node is to do when it has started.
+func (r *restore) leaveForStart(todo restoredRooms) error {
+	text, err := json.Marshal(todo)
+	if err == nil {
+		err = disk.Replace(r.node.path(roomsFile), text, 0o600)
+	}
+	if err != nil {
+		return err
+	}
+	return disk.GiveToOwner(r.node.path(roomsFile), r.node.DataDir)
+}
+
 // endFiles leaves the rooms for the node's start, and gives the files to its user.
 func (r *restore) endFiles(restored time.Time) error {
 	n := r.node
 	// Also without rooms, the mesh notes which backup it is from.
 	if r.Manifest.Rooms > 0 || r.Manifest.Mesh != "" || len(r.revived.operators) > 0 {
-		text, err := json.Marshal(restoredRooms{r.Manifest.Mesh, r.Manifest.Created, r.rooms, restored})
-		if err == nil {
-			err = disk.Replace(n.path(roomsFile), text, 0o600)
-		}
-		if err != nil {
+		if err := r.leaveForStart(restoredRooms{r.Manifest.Mesh, r.Manifest.Created, r.rooms, restored}); err != nil {
 			return err
 		}
 	}
@@ -433,7 +450,7 @@ func (r *restore) endFiles(restored time.Time) error {
 		r.pins = slices.Compact(slices.Sorted(slices.Values(append(r.pins, r.heir.otherPins...))))
 	}
 	if r.heir != nil && len(r.heir.renamed) > 0 {
-		r.say("several nodes had recorded to the same path, so these have the node's name in front: %s",
+		r.say("several nodes had recorded to the same path, so these files have another one: %s",
 			some(r.heir.renamed))
 	}
 	return disk.GiveToOwner(n.DataDir, n.DataDir)

@@ -155,11 +155,12 @@ func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Ti
 // Run makes backups until ctx ends, and returns nil.
 func (s *Scheduler) Run(ctx context.Context) error {
 	for wait.For(ctx, pollInterval) {
-		takesPart := s.repo != nil && s.record() == s.ownRecord()
+		takesPart := s.repo != nil && s.record() == s.ownRecord() &&
+			(!s.schedule.OnNodes || s.service.deps.Database.MayHaveRows())
 		if !takesPart || !s.schedule.OnNodes {
 			s.dropLeftovers()
 		}
-		if !takesPart || s.service.deps.Mesh() == "" || s.schedule.OnNodes && (!s.mayKeep() || !s.allKnowLean()) {
+		if !takesPart || s.service.deps.Mesh() == "" || s.schedule.OnNodes && !s.allKnowLean() {
 			continue
 		}
 		// The local view comes first, since an update asks the leader.

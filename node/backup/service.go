@@ -173,6 +173,10 @@ func (w *writer) try(m *Manifest, what string, write func() error) error {
 	return nil
 }
 
+func (m *Manifest) isLean() bool {
+	return slices.ContainsFunc(m.LeftOut, func(o Omission) bool { return o.Why == leanReason })
+}
+
 func (m *Manifest) noteExtent(x extent) {
 	if x.Lean {
 		m.leaveOut("the files of recordings, timelines, queued webhooks, and the content of pinned rooms", leanReason)

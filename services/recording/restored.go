@@ -15,9 +15,24 @@ func (r *Recording) MoveTo(node mesh.NodeID) {
 	r.Node, r.Earlier = node, slices.Repeat([]mesh.NodeID{node}, max(0, r.Leg-1))
 }
 
+// Placed returns the recording with its files in their place, or apart as those of a mirror are.
+func (r *Recording) Placed(apart bool) *Recording {
+	other := *r
+	other.Apart = apart
+	return &other
+}
+
+// NameApart returns the name that a file of the recording has once that is apart.
+func (r *Recording) NameApart(name string) string {
+	return r.Placed(true).root() + strings.TrimPrefix(name, r.root())
+}
+
+// root returns how the names of the recording's files begin in the operator's storage.
+func (r *Recording) root() string { return strings.TrimSuffix(r.Folder(), r.ID) }
+
 // HasFile reports whether a name in the operator's storage may be one of the recording's sources or outputs.
 func (r *Recording) HasFile(name string) bool {
-	name, inProject := strings.CutPrefix(name, strings.TrimSuffix(r.Folder(), r.ID))
+	name, inProject := strings.CutPrefix(name, r.root())
 	if !inProject || r.inFolder(name) {
 		return inProject
 	}
