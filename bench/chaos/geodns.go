@@ -18,7 +18,9 @@ const Zone = "call.chaos.test"
 
 // resolveAtNodes makes the nodes the only name servers of the callers, in a mount namespace of their own.
 func (r *run) resolveAtNodes(dir string) error {
-	var servers []byte
+	// Callers have no cache, so they ask at each resume. The default of 5 s for a dead server is longer than a
+	// recursive resolver waits.
+	servers := []byte("options timeout:1\n")
 	for _, n := range r.nodes {
 		servers = fmt.Appendf(servers, "nameserver %s\n", n.addr.Addr())
 	}

@@ -60,6 +60,7 @@ var refusalForms = map[string]map[string]refusalForm{
 	"node/internal/admission": {
 		"signal.RefusedError": {part: "joins", columns: []int{1}},
 		"httpapi.Coded":       {part: "WHIP", columns: []int{2, 3}},
+		"httpapi.New":         {part: "others", columns: []int{1}},
 	},
 	"node/internal/bridge": {"signal.RefusedError": {part: "joins", columns: []int{1}}},
 	"node/internal/drain":  {"httpapi.New": {part: "others", columns: []int{1}}},

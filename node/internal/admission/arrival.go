@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -17,6 +18,9 @@ import (
 )
 
 // This file takes the clients of a shared URL (mesh.URLs) to their edges, whichever node they have reached.
+
+// resumeMargin is how long the node of a session may take to resume it, besides the round trips.
+const resumeMargin = 250 * time.Millisecond
 
 // arrivalKey is the context key that marks a request by a shared URL. Its value is the mesh.NodeID in the path, or is
 // empty if the client has only used the name of the zone.
@@ -87,8 +91,14 @@ func (rd *Redirector) edgeOf(ctx context.Context, req *signal.JoinRequest) mesh.
 
 // passOnToEdge returns the error by which the WebSocket of a shared URL is forwarded to its edge, or nil.
 func (rd *Redirector) passOnToEdge(ctx context.Context, req *signal.JoinRequest) error {
-	if edge := rd.edgeOf(ctx, req); edge != "" {
-		return rd.tryEdge(edge)
+	switch edge := rd.edgeOf(ctx, req); {
+	case edge == "":
+		return nil
+	case req.Reconnect && edge == req.Claims.Node:
+		// That node answers at once, unless its failure is why the client resumes. The mesh notices that much later.
+		rtt, _ := rd.deps.Gossip.RTT(edge)
+		return rd.tryEdge(edge, 3*rtt+resumeMargin)
+	default:
+		return rd.tryEdge(edge, acceptTimeout)
 	}
-	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/gossip"
@@ -14,6 +15,9 @@ import (
 	"github.com/meridian-sfu/meridian/node/internal/edge"
 	"github.com/meridian-sfu/meridian/sfu/signal"
 )
+
+// acceptTimeout is longer than a node looks for the record of a client that resumes.
+const acceptTimeout = 5 * time.Second
 
 // failedEdgesKey is the context key of the edges that have not accepted a WebSocket.
 type failedEdgesKey struct{}
@@ -114,14 +118,14 @@ func (rd *Redirector) passOnIfMoved(ctx context.Context, req signal.JoinRequest)
 	if edge == "" || edge == rd.cfg.Node || drain.Forwarded(ctx) || slices.Contains(failedEdges(ctx), edge) {
 		return nil
 	}
-	return rd.tryEdge(edge)
+	return rd.tryEdge(edge, acceptTimeout)
 }
 
 // tryEdge returns the error by which a WebSocket is forwarded to an edge. If that does not accept it, its admission on
 // this node begins again.
-func (rd *Redirector) tryEdge(edge mesh.NodeID) error {
+func (rd *Redirector) tryEdge(edge mesh.NodeID, patience time.Duration) error {
 	return &signal.HandoffError{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !rd.deps.Handoff.TryProxy(edge, w, r) {
+		if !rd.deps.Handoff.TryProxy(edge, patience, w, r) {
 			failed := append(failedEdges(r.Context()), edge)
 			rd.deps.Handoff.ServeHere(w, r.WithContext(context.WithValue(r.Context(), failedEdgesKey{}, failed)))
 		}

@@ -160,14 +160,14 @@ func refuseAsDraining(w http.ResponseWriter) {
 	httpapi.TextLine.Write(w, httpapi.New(signal.ErrDraining.Status, signal.ErrDraining.Text, ""))
 }
 
-const (
-	acceptTimeout = 5 * time.Second       // longer than a node looks for the record of a client that resumes
-	acceptPoll    = 20 * time.Millisecond // So often the node is checked for being alive meanwhile.
-)
+// acceptPoll is how often a node that has yet to accept a WebSocket is checked for being alive.
+const acceptPoll = 20 * time.Millisecond
 
-// TryProxy forwards a WebSocket to a node, until it ends. If that node does not accept it, it returns false and has
-// written nothing.
-func (h *Handoff) TryProxy(id mesh.NodeID, w http.ResponseWriter, r *http.Request) (accepted bool) {
+// TryProxy forwards a WebSocket to a node, until it ends. If that node does not accept it within patience, it returns
+// false and has written nothing.
+func (h *Handoff) TryProxy(
+	id mesh.NodeID, patience time.Duration, w http.ResponseWriter, r *http.Request,
+) (accepted bool) {
 	if !h.deps.Cluster.Alive(id) {
 		return false
 	}
@@ -176,7 +176,7 @@ func (h *Handoff) TryProxy(id mesh.NodeID, w http.ResponseWriter, r *http.Reques
 	waiting, stopWaiting := context.WithCancel(ctx)
 	defer stopWaiting()
 	go func() {
-		for end := time.Now().Add(acceptTimeout); wait.For(waiting, acceptPoll); {
+		for end := time.Now().Add(patience); wait.For(waiting, acceptPoll); {
 			if !h.deps.Cluster.Alive(id) || time.Now().After(end) {
 				giveUp()
 			}
