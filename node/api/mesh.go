@@ -58,6 +58,8 @@ type NodeView struct {
 
 	Webhooks []WebhookStatus `json:"webhooks,omitempty"` // one for each configured receiver
 	Origins  Origins         `json:"origins,omitzero"`   // absent if the node's release does not report them
+
+	UnmirroredRecordings RecordingCount `json:"unmirrored_recordings,omitzero"` // as in Status
 }
 
 // Origins says where the present clients of a node come from.

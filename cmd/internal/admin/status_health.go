@@ -21,6 +21,9 @@ type meshStatus struct {
 
 func (s *meshStatus) addOthers(m *api.Mesh) {
 	s.Drift, s.OtherWarnings = m.Drift, map[mesh.NodeID][]string{}
+	if s.Redundancy != nil && m.SinglePointsOfFailure != nil { // These know the other nodes' recordings.
+		s.Redundancy.SinglePointsOfFailure = m.SinglePointsOfFailure
+	}
 	s.lastRegions = map[mesh.NodeID]mesh.Region{}
 	for _, d := range m.Missing {
 		s.lastRegions[d.Node] = d.Region

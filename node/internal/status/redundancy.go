@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -55,6 +56,22 @@ func redundancyOf(
 		}
 	}
 	return r
+}
+
+// withOnlyCopies adds the recordings that would be lost with a node.
+func withOnlyCopies(points []api.NodeDuties, views []api.NodeAnswer) []api.NodeDuties {
+	for _, v := range views {
+		if v.View == nil || v.View.UnmirroredRecordings.Count == 0 {
+			continue
+		}
+		holds := fmt.Sprintf("the only copy of %d of the recordings", v.View.UnmirroredRecordings.Count)
+		if i := slices.IndexFunc(points, func(d api.NodeDuties) bool { return d.Node == v.Node }); i >= 0 {
+			points[i].Holds += ", and " + holds
+		} else {
+			points = append(points, api.NodeDuties{Node: v.Node, Holds: holds})
+		}
+	}
+	return points
 }
 
 // spareVotes returns how many more voters can fail. It is negative if they have no majority.

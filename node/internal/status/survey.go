@@ -60,7 +60,7 @@ func (sr *Reporter) MeshView(ctx context.Context, room mesh.RoomName) (api.Mesh,
 	}
 	r := sr.redundancy()
 	m.Drift, m.Missing, m.FailureTolerance = findDrift(shared), sr.missingNodes(r), r.FailureTolerance
-	m.SinglePointsOfFailure = r.SinglePointsOfFailure
+	m.SinglePointsOfFailure = withOnlyCopies(r.SinglePointsOfFailure, m.Views)
 	return m, nil
 }
 
@@ -91,6 +91,7 @@ func (sr *Reporter) view(room mesh.RoomName) api.NodeView {
 		Links: []api.LinkView{}, Rooms: []api.NodeRoom{},
 	}
 	v.Webhooks, v.Origins = sr.webhookStatus(), sr.deps.Origins.View()
+	v.UnmirroredRecordings.Count, v.UnmirroredRecordings.Bytes = sr.deps.OnlyCopies()
 	flowsOut := map[mesh.RoomName]int{}
 	for _, l := range sr.deps.Cascade.Links() {
 		all := l.Flows
