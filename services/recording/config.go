@@ -58,7 +58,7 @@ type Config struct {
 func DefaultConfig() Config {
 	return Config{
 		Consent: mesh.ConsentTold, Compose: ComposeOnNode, Composers: max(1, runtime.GOMAXPROCS(0)/2), MaxDuration: 12 * time.Hour,
-		HLS: HLSConfig{}.withDefaults(),
+		HLS: HLSConfig{MaxMbps: 500}.withDefaults(),
 	}
 }
 

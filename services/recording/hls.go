@@ -43,7 +43,7 @@ func (c HLSConfig) withDefaults() HLSConfig {
 	if len(c.Renditions) == 0 {
 		c.Renditions = []int{720, 360, 180}
 	}
-	c.URL, c.Origin, c.MaxMbps = strings.TrimSuffix(c.URL, "/"), cmp.Or(c.Origin, OriginNode), cmp.Or(c.MaxMbps, 500)
+	c.URL, c.Origin = strings.TrimSuffix(c.URL, "/"), cmp.Or(c.Origin, OriginNode)
 	return c
 }
 

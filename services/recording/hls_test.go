@@ -86,7 +86,7 @@ func TestLiveHLSIsStartedOnce(t *testing.T) {
 func TestHLSIsReadOnceFromABucket(t *testing.T) {
 	s3 := tests3.New()
 	inMeshOf(t, "abc", withoutComposer(func(c *Config) {
-		c.Storage, c.HLS = bucketOf(s3), HLSConfig{URL: "https://cdn.example.org/", Origin: OriginBucket}
+		c.Storage, c.HLS.URL, c.HLS.Origin = bucketOf(s3), "https://cdn.example.org/", OriginBucket
 	}), func(t *testing.T, m *testMesh) {
 		r, put, read := m.broadcast()
 		put("live.m3u8", "variants")
@@ -219,7 +219,7 @@ func TestHLSConfigNamesItsProblems(t *testing.T) {
 		"hls.renditions": func(c *Config) { c.HLS.Renditions = []int{361} },
 		"hls.max_mbps":   func(c *Config) { c.HLS.MaxMbps = -1 },
 		"key encrypts: use": func(c *Config) {
-			c.Storage, c.HLS = bucketOf(tests3.New()), HLSConfig{URL: "https://cdn.example.org", Origin: OriginBucket}
+			c.Storage, c.HLS.URL, c.HLS.Origin = bucketOf(tests3.New()), "https://cdn.example.org", OriginBucket
 			c.Storage.Key = strings.Repeat("ab", 32)
 		},
 	} {

@@ -36,6 +36,8 @@ const (
 	// mirrorBytesPerSecond leaves the network and the disks to calls.
 	mirrorBytesPerSecond = 25_000_000
 	mirrorTimeout        = 12 * time.Hour
+	// A mirror leaves the node's own data a fifth of the disk, or room for so many of its size.
+	mirrorsToSpare = 100
 )
 
 // mirroring is a node's state of mirrors. Service.mu guards its maps and slices.
@@ -205,7 +207,7 @@ func (s *Service) fetchMirror(ctx context.Context, q *mirrorRequest, former *Rec
 	if err := s.storeOf(&r).Remove(ctx, surplus...); err != nil {
 		return err
 	}
-	if err := disk.CheckRoom(s.deps.Folder, bytes); err != nil {
+	if err := disk.CheckRoom(s.deps.Folder, bytes+min(mirrorsToSpare*bytes, disk.Size(s.deps.Folder)/5)); err != nil {
 		return err
 	}
 	if !whole { // The entry comes first, so that no file is left without one.

@@ -378,6 +378,9 @@ func (s *Service) apply(ctx context.Context, r subject, v verdict) {
 		unchanged = true
 		switch {
 		case v.step == stepLost:
+			if !c.settled || c.partner != "" {
+				s.log.Warn("no node has the files of a recording: restore a backup, or delete it", "recording", r.ID)
+			}
 			c.settled, c.partner = true, ""
 		case v.step == stepYield:
 			s.yieldLocked(s.ended[r.ID], v.node)

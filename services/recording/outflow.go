@@ -50,7 +50,7 @@ type flow struct {
 type Sent struct{ HLS, Downloads uint64 }
 
 func newOutflow(c HLSConfig) *outflow {
-	rate := c.withDefaults().MaxMbps * 125_000
+	rate := c.MaxMbps * 125_000
 	return &outflow{
 		rate: float64(rate), budget: ratelimit.New(ratelimit.PerSecond(rate, meanOver)),
 		flows: map[mesh.Project]*flow{}, totals: map[mesh.Project]*Sent{},

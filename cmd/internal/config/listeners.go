@@ -61,7 +61,7 @@ type turnSection struct {
 	Host string `yaml:"host"`
 	// A port at which the node also relays over UDP, such as 443. With 0 it does not.
 	UDPPort int `yaml:"udp_port"`
-	// The maximum bitrate relayed for one participant in each direction, in Mbit/s.
+	// The maximum bitrate relayed for one participant in each direction, in Mbit/s, at least 1.
 	MaxMbit *int `yaml:"max_mbit"`
 	// Other TURN or STUN servers that clients get as well. Each entry has the next five keys.
 	Servers []turnServer `yaml:"servers"`
