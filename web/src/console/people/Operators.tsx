@@ -59,7 +59,8 @@ export function Operators() {
             rows={operators.map((o) => ({
               key: o.user,
               cells: [
-                <Name key="n" of={o} />, `${roleText(o)}${o.project_deleted ? ' (deleted)' : ''}`, o.oidc ? 'the identity provider' : <SignIns key="s" of={o} />,
+                <Name key="n" of={o} />, `${roleText(o)}${o.project_deleted ? ' (deleted)' : ''}`,
+                <WayIn key="s" of={o} />,
                 <span key="a" className="row-actions">
                   <button type="button" className="button small" aria-label={`Change role of ${o.name}`} onClick={() => setEditing(o)}>Change role</button>
                   {!o.oidc && <Confirm label="Invite again" name={`Invite again: ${o.name}`} warning="Once the link is used, the earlier passkeys stop working." onConfirm={() => inviteAgain(o)} />}
@@ -81,6 +82,11 @@ export function Operators() {
       {ways && <Invite hasProvider={Boolean(ways.oidc)} onInvited={answer.reload} />}
     </>
   )
+}
+
+function WayIn({ of }: { of: Operator }) {
+  if (of.held) return 'held since a restore: set the role again to confirm'
+  return of.oidc ? 'the identity provider' : <SignIns of={of} />
 }
 
 function Invite({ hasProvider, onInvited }: { hasProvider: boolean; onInvited(): void }) {

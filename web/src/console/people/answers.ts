@@ -14,6 +14,8 @@ export interface Operator extends Account, Role {
   /** The operator signs in at the identity provider. */
   oidc?: boolean
   project_deleted?: boolean
+  /** A backup was restored, and the operator cannot sign in until the role is set again. */
+  held?: boolean
 }
 
 export interface Link {
