@@ -80,6 +80,10 @@ var _ = stateLimits(
 		"services/calls", "TestEndedCallsThatWaitForTheDatabaseAreBounded", ""),
 	shownBy("apps/webhooks.md", "100,000 events",
 		"services/webhook", "TestQueueIsLimited", "MaxEvents: 100_000,"),
+	shownBy("apps/webhooks.md", "100 MiB for each receiver",
+		"services/webhook", "TestQueueIsLimitedInBytes", "MaxBytes: 100 << 20,"),
+	shownBy("apps/webhooks.md", "A node keeps three days",
+		"services/webhook", "TestRejectedEventLetsLaterOnesPass", "MaxAge: 72 * time.Hour,"),
 
 	shownBy("planning/reliability.md", "open rooms | 200,000 | 100,000",
 		"cluster/raft", "TestNoProjectTakesTheWholeTable", "{200_000, 175_000, 100_000},"),

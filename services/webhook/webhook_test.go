@@ -361,6 +361,26 @@ func TestQueueIsLimited(t *testing.T) {
 	})
 }
 
+func TestQueueIsLimitedInBytes(t *testing.T) {
+	dir := t.TempDir()
+	testbubble.Run(t, func(t *testing.T) {
+		h := newHooks(t)
+		h.app.down = true
+		n := h.start("a", dir)
+		defer n.stop()
+		n.mu.Lock()
+		n.cfg.MaxBytes = 10 * int64(len(`{"room":"red","n":10}`))
+		n.mu.Unlock()
+		for _, number := range numbers(10, 24) {
+			n.add("red", 1, number)
+		}
+		time.Sleep(time.Second)
+		h.app.set(func() { h.app.down = false })
+		time.Sleep(time.Minute)
+		require.Equal(t, numbers(15, 24), h.app.events("red"))
+	})
+}
+
 func exposition(t *testing.T, r *prometheus.Registry) string {
 	t.Helper()
 	families, err := r.Gather()
