@@ -68,7 +68,8 @@ func withdrawRightsAfterABackup(t *testing.T) *rights {
 	succeeds[any](t, n, userToken(t, "spam"), "PUT", "/v1/users/me", `{"name":"Spam"}`)
 	succeeds[any](t, n, r.phone.Token, "PUT", "/v1/users/me", `{"contacts":["bob","spam"]}`)
 	join(t, n, "lobby", "visitor", personOptions{silent: true}).Disconnect()
-	_, err = n.roomService().RemoveParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: "r", Identity: "visitor"})
+	absent := &livekit.RoomParticipantIdentity{Room: "r", Identity: "visitor"}
+	_, err = n.roomService().RemoveParticipant(t.Context(), absent)
 	require.Error(t, err)
 	time.Sleep(3 * time.Second)
 	require.Contains(t, n.asOperator(t, "GET", "/v1/audit", ""), "visitor")
