@@ -3,6 +3,7 @@ package test
 import (
 	"bytes"
 	"encoding/base64"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -125,6 +126,35 @@ func TestEveryFixedNodeKeepsTheBackups(t *testing.T) {
 			return bytes.Contains(me, []byte("Ada Example"))
 		}, patience(t), 100*time.Millisecond)
 		require.Equal(t, &api.Backups{}, n.status(t).Backups)
+	})
+}
+
+func TestBackupsOnTheNodesOutliveTheirReplacement(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMeshWith(t, func(c *node.Config) {
+			c.Projects.SealKey, c.Backup.Every = strings.Repeat("s", 32), time.Minute
+			c.Backup.OrOnNodes(c.Stores())
+		}, backupRegions...)
+		complete := func(n *testNode) []string {
+			names, _ := fs.Glob(os.DirFS(n.cfg.Backup.Storage.Folder), "*.tar.json")
+			return names
+		}
+		time.Sleep(105 * time.Second)
+		made := complete(nodes[0])
+		require.Len(t, made, 2)
+		nodes[2].stop()
+		require.NoError(t, os.RemoveAll(nodes[2].cfg.Backup.Storage.Folder))
+		nodes[2] = runReady(t, nodes[2].cfg)
+		time.Sleep(15 * time.Second)
+		require.Subset(t, complete(nodes[2]), made)
+
+		for _, n := range nodes[:2] {
+			require.NoError(t, os.RemoveAll(n.cfg.Backup.Storage.Folder))
+		}
+		kill(t, nodes[2])
+		time.Sleep(25 * time.Second)
+		require.Zero(t, nodes[0].status(t).Backups.Succeeded, "no live node has a complete one")
 	})
 }
 

@@ -80,28 +80,88 @@ func (s *Scheduler) affordable(name string) int {
 	return int(min(int64(s.schedule.Keep), max(1, size/diskShare/max(1, info.Size()))))
 }
 
-// fetchLatest gets the mesh's latest backup from the node that has made it, or else from any other.
-func (s *Scheduler) fetchLatest(ctx context.Context) {
-	p := s.state(onNodesRecord)
-	if p.Latest == "" || p.Latest == s.fetched || time.Now().Before(s.fetchAfter) {
+// catchUp gets the backups that other nodes have and this one lacks, when one was made or the members have changed.
+func (s *Scheduler) catchUp(ctx context.Context) {
+	c, p := s.service.deps.Cluster, s.state(onNodesRecord)
+	others := slices.DeleteFunc(c.Others(), func(id mesh.NodeID) bool { return !c.Alive(id) })
+	round := fmt.Sprint(p.Latest, others)
+	if p.Latest == "" || round == s.caughtUp || time.Now().Before(s.fetchAfter) {
 		return
 	}
-	have, err := s.repo.List(ctx)
-	if err == nil && !slices.ContainsFunc(have, func(b Stored) bool { return b.Name == p.Latest }) {
-		err = errors.New("no other node answers")
-		for _, node := range slices.Concat([]mesh.NodeID{p.Node}, s.service.deps.Cluster.Others()) {
-			if err != nil && node != s.service.node.ID && s.service.deps.Cluster.Alive(node) {
-				_, err = s.store(ctx, p.Latest, func(w io.Writer) error { return s.fetch(ctx, node, p.Latest, w) })
+	own, err := s.repo.List(ctx)
+	all, holders, answered := slices.Clone(own), map[string][]mesh.NodeID{}, err == nil
+	for _, r := range s.service.listed.CallAll(ctx, others, new(struct{})) {
+		if answered = answered && r.Err == nil; r.Err == nil {
+			all = append(all, *r.Answer...)
+			for _, b := range *r.Answer {
+				holders[b.Name] = append(holders[b.Name], r.Node)
 			}
 		}
 	}
+	slices.SortFunc(all, func(a, b Stored) int { return strings.Compare(b.Name, a.Name) })
+	all = slices.CompactFunc(all, func(a, b Stored) bool { return a.Name == b.Name })
+	if answered {
+		s.forgetLost(ctx, p, all)
+	}
+	if err == nil {
+		err = s.fetchAll(ctx, all, own, holders)
+	}
 	if err != nil {
 		s.fetchAfter = time.Now().Add(s.grace())
-		s.unfetched.Store(new(fmt.Sprintf("this node has no copy of the latest backup: %.500s", err)))
-		return
+		s.unfetched.Store(new(fmt.Sprintf("this node lacks a copy of a backup: %.500s", err)))
+	} else if s.unfetched.Store(nil); answered {
+		s.caughtUp = round
 	}
-	s.fetched = p.Latest
-	s.unfetched.Store(nil)
+}
+
+// fetchAll gets the latest of some backups, and as many complete ones as this node keeps.
+func (s *Scheduler) fetchAll(ctx context.Context, all, own []Stored, holders map[string][]mesh.NodeID) error {
+	complete := 0
+	for i, b := range all {
+		if i > 0 && (!b.Complete || complete >= s.affordable(all[0].Name)) {
+			continue
+		}
+		if b.Complete {
+			complete++
+		}
+		if slices.ContainsFunc(own, func(o Stored) bool { return o.Name == b.Name }) {
+			continue
+		}
+		var err error
+		for _, node := range holders[b.Name] {
+			if _, err = s.store(ctx, b.Name, func(w io.Writer) error { return s.fetch(ctx, node, b.Name, w) }); err == nil {
+				break
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forgetLost takes back a success whose backup no live node has, so that the status is true and a backup is due.
+func (s *Scheduler) forgetLost(ctx context.Context, seen scheduleState, all []Stored) {
+	var left time.Time
+	if i := slices.IndexFunc(all, func(b Stored) bool { return b.Complete }); i >= 0 {
+		left = all[i].Created
+	}
+	if left.Before(seen.Succeeded.Truncate(time.Second)) {
+		_ = s.update(ctx, func(p *scheduleState) bool { // Other nodes try it too.
+			unchanged := p.Succeeded.Equal(seen.Succeeded)
+			p.Succeeded = left
+			return unchanged
+		})
+	}
+}
+
+// serveListed names the backups in this node's data directory.
+func (s *Service) serveListed(ctx context.Context, _ mesh.NodeID, _ *struct{}) (*[]Stored, error) {
+	if s.onNodes == nil {
+		return new([]Stored), nil
+	}
+	list, err := s.onNodes.List(ctx)
+	return &list, err
 }
 
 func (s *Scheduler) fetch(ctx context.Context, node mesh.NodeID, name string, to io.Writer) error {

@@ -54,9 +54,9 @@ type Scheduler struct {
 	started  time.Time
 	repo     *Repository // nil unless this node takes part
 
-	fetched    string                 // the latest backup on the nodes that this one has
+	caughtUp   string                 // the latest backup on the nodes, and the nodes, that this one has caught up with
 	fetchAfter time.Time              // after a failure
-	unfetched  atomic.Pointer[string] // why it lacks a later one
+	unfetched  atomic.Pointer[string] // why it lacks one
 }
 
 // Status describes the scheduled backups of a mesh.
@@ -168,7 +168,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 			s.attempt(ctx)
 		}
 		if s.schedule.OnNodes {
-			s.fetchLatest(ctx)
+			s.catchUp(ctx)
 		}
 	}
 	return nil

@@ -59,6 +59,7 @@ type Service struct {
 	log  *slog.Logger
 
 	part, stored *cluster.StreamMethod[request, []byte]
+	listed       *cluster.Method[struct{}, []Stored]
 	onNodes      *Repository // in the data directory, or nil; set by NewScheduler
 }
 
@@ -83,6 +84,7 @@ func New(n Node, deps Deps, log *slog.Logger) *Service {
 	service := deps.Cluster.Service("backup", limits)
 	s.part = cluster.NewStreamMethod(service, "part", s.serve)
 	s.stored = cluster.NewStreamMethod(service, "stored", s.serveStored)
+	s.listed = cluster.NewMethod(service, "listed", patience, s.serveListed)
 	return s
 }
 
