@@ -30,6 +30,7 @@ type rights struct {
 	kept, gone    struct{ ID, Code string }
 	watch         struct{ ID, Code string }
 	host          string // a token that makes links to watch
+	erased        string // the token of a user who was erased before the backup
 }
 
 func (n *testNode) inviteOperator(t *testing.T, name string) *signedIn {
@@ -74,6 +75,10 @@ func withdrawRightsAfterABackup(t *testing.T) *rights {
 	time.Sleep(3 * time.Second)
 	require.Contains(t, n.asOperator(t, "GET", "/v1/audit", ""), "visitor")
 	require.NotEmpty(t, n.storedTimelines(t, "lobby"))
+	r.erased = userToken(t, "carl")
+	succeeds[any](t, n, r.erased, "PUT", "/v1/users/me", "")
+	time.Sleep(2 * time.Second)
+	require.Empty(t, n.refusalCode(t, r.erased, "DELETE", "/v1/users/me", nil))
 	r.archive, _ = n.fetchBackup(t, func() {})
 
 	for _, device := range succeeds[account.View](t, n, r.phone.Token, "GET", "/v1/account", nil).Devices {
@@ -127,6 +132,8 @@ func TestRestoredDatabaseBringsBackNoRightThatANodeKnowsToBeWithdrawn(t *testing
 			r.awaitDatabase(t, n)
 			assert.Empty(t, r.phone.signsIn(t, n, "/v1/sign-in"))
 			assert.Equal(t, "no_passkey", r.laptop.signsIn(t, n, "/v1/sign-in"))
+			_, devices := n.ask(t, r.phone.Token, "GET", "/v1/account", "")
+			assert.NotContains(t, devices, "laptop")
 			assert.Equal(t, "no_passkey", r.bob.signsIn(t, n, "/v1/sign-in"))
 			assert.NotContains(t, n.asOperator(t, "GET", "/v1/operators", ""), "Eve")
 			_, links := n.ask(t, r.phone.Token, "GET", "/v1/links", "")
@@ -161,6 +168,9 @@ func TestTotalLossListsWhatComesBackAndHoldsOperators(t *testing.T) {
 		}
 		r.awaitDatabase(t, n)
 		require.Empty(t, r.phone.signsIn(t, n, "/v1/sign-in"))
+		time.Sleep(5 * time.Second)
+		status, _ := n.ask(t, r.erased, "GET", "/v1/users/me", "")
+		require.Equal(t, http.StatusUnauthorized, status)
 		require.Equal(t, "forbidden", r.eve.signsIn(t, n, "/v1/console/sign-in"))
 		require.Equal(t, "unauthorized", n.refusalCode(t, r.eve.Token, "GET", "/v1/operators", nil), "not expired")
 		r.olgaIsHeld(t, n)

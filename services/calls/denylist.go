@@ -165,6 +165,11 @@ func (l *denyList) rebuild(ctx context.Context, origin int64) error {
 		if err := l.repeatErasures(ctx, store.On(st), before, &found); err != nil {
 			return fmt.Errorf("repeat the erasures that a restore has undone: %w", err)
 		}
+		erasures, err := store.On(st).Erasures(ctx)
+		if err != nil {
+			return fmt.Errorf("read the erasures: %w", err)
+		}
+		found.addErasures(erasures)
 	}
 	for n := range found {
 		if err := l.change(ctx, n, origin, func(s *denylist.Shard) { s.Rebuild(before.shards[n], found[n]) }); err != nil {

@@ -42,10 +42,23 @@ type foundEntries [denylist.Shards]map[denylist.Key]denylist.Entry
 
 func (f *foundEntries) put(p mesh.Project, u *user.User) {
 	k := denylist.KeyOf(p, u.ID)
+	f.set(k, k.Entry(u))
+}
+
+func (f *foundEntries) set(k denylist.Key, e denylist.Entry) {
 	if f[k.Shard()] == nil {
 		f[k.Shard()] = map[denylist.Key]denylist.Entry{}
 	}
-	f[k.Shard()][k] = k.Entry(u)
+	f[k.Shard()][k] = e
+}
+
+// addErasures is for a mesh that has lost its list.
+func (f *foundEntries) addErasures(erasures map[denylist.Key]int64) {
+	for k, at := range erasures {
+		e := f[k.Shard()][k]
+		e.Version, e.Erased = max(e.Version, at), at
+		f.set(k, e)
+	}
 }
 
 // lacked returns the marks of a list that the scan has not found.

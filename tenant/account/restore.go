@@ -55,6 +55,7 @@ func (r *Realm) withoutRemoved(ctx context.Context, row Row) (*Account, error) {
 	a, err := decode(row)
 	if err == nil {
 		a.Passkeys = slices.DeleteFunc(a.Passkeys, func(p Passkey) bool { return revoked(p.ID) })
+		a.SignIns = slices.DeleteFunc(a.SignIns, func(s SignIn) bool { return revoked(s.ID) })
 		a.Invitations = slices.DeleteFunc(a.Invitations, func(i invitation) bool { return revoked(i.Secret) })
 	}
 	return a, err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/services/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/services/calls/user"
 )
 
@@ -33,7 +34,7 @@ type Retention struct {
 	LinksBefore time.Time `json:"links_before,omitzero"` // by their expiry
 }
 
-func (sc scope) erase(ctx context.Context, id string, out *Response) error {
+func (sc scope) erase(ctx context.Context, id string, now time.Time, out *Response) error {
 	var count Erased
 	for more := true; more; {
 		before := count
@@ -58,6 +59,7 @@ func (sc scope) erase(ctx context.Context, id string, out *Response) error {
 			}
 			if s.eraseUsers([]string{s.Stored(id)}, &count); len(traces) > 0 || before != (Erased{}) {
 				s.retire(s.Stored(id))
+				s.noteErasure(id, now)
 			}
 			return nil
 		})
@@ -67,6 +69,27 @@ func (sc scope) erase(ctx context.Context, id string, out *Response) error {
 	}
 	out.Erased = &count
 	return nil
+}
+
+func (s *session) noteErasure(id string, now time.Time) {
+	s.Exec(`DELETE FROM erasures WHERE project = ? AND erased_at < ?`,
+		s.ProjectColumn(), sqldb.Millis(now.AddDate(-1, 0, 0)))
+	s.Exec(`INSERT INTO erasures (user_key, project, erased_at) VALUES (?, ?, ?)
+		ON CONFLICT (user_key) DO UPDATE SET erased_at = excluded.erased_at`,
+		int64(denylist.KeyOf(s.Project, id)), s.ProjectColumn(), sqldb.Millis(now)) // #nosec G115 -- the same bits
+}
+
+// Erasures returns when users were erased, in Unix milliseconds. It has at least the last year of all projects.
+func (s *Store) Erasures(ctx context.Context) (map[denylist.Key]int64, error) {
+	all := map[denylist.Key]int64{}
+	return all, s.engine.Do(ctx, sqldb.KindScan, "", func(s *sqldb.Session) error {
+		var key, at int64
+		s.Each(`SELECT user_key, erased_at FROM erasures`, nil, []any{&key, &at}, func() error {
+			all[denylist.Key(key)] = at // #nosec G115 -- the same bits
+			return nil
+		})
+		return nil
+	})
 }
 
 func (s *session) eraseFromCalls(id string, count *Erased) (more bool, err error) {

@@ -35,6 +35,7 @@ func (sc scope) delete(ctx context.Context) (more bool, _ error) {
 			s.expireLinks(sqldb.Forever)
 			s.Exec(`DELETE FROM accounts WHERE project = ?`, s.ProjectColumn())
 			s.Exec(`DELETE FROM broadcasts WHERE project = ?`, s.ProjectColumn())
+			s.Exec(`DELETE FROM erasures WHERE project = ?`, s.ProjectColumn())
 			s.Exec(`DELETE FROM retired_ids WHERE project = ?`, s.ProjectColumn())
 			s.Exec(`DELETE FROM secrets WHERE project = ?`, s.ProjectColumn())
 		}

@@ -256,6 +256,7 @@ func TestNoIDLeadsIntoAnotherProject(t *testing.T) {
 	}
 	shopIsUnchanged := func() {
 		d.exec(`DELETE FROM retired_ids WHERE project <> 'shop'`)
+		d.exec(`DELETE FROM erasures WHERE project <> 'shop'`)
 		require.Equal(t, before, d.dumped())
 	}
 	shopIsUnchanged()

@@ -91,7 +91,7 @@ func (s *Store) Do(ctx context.Context, r *Request) (*Response, error) {
 		}
 	}
 	if r.Erase != "" {
-		if err := sc.erase(ctx, r.Erase, out); err != nil {
+		if err := sc.erase(ctx, r.Erase, r.Now, out); err != nil {
 			return nil, err
 		}
 	}
