@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -68,7 +69,9 @@ func (c *compactor) run(ctx context.Context) {
 			backoff.Reset()
 			continue
 		}
-		if first && !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+		passes := errors.Is(err, raft.ErrLeadershipTransferInProgress) ||
+			strings.Contains(err.Error(), "cannot take snapshot now") // during a change of the voters
+		if first && !passes {
 			c.log.Warn("the raft log could not be compacted: free some space", "dir", c.store.dir, "err", err)
 		}
 		backoff.Wait(ctx)
