@@ -30,7 +30,7 @@ func TestStatusNamesDriftAndMissingNodes(t *testing.T) {
 		require.NotContains(t, text, "seal_key", "digests stay among the nodes")
 		only := api.NodeDuties{Node: "c", Database: true, Holds: "the only copy of the calls database"}
 		require.Equal(t, &api.Redundancy{
-			FailureTolerance: 1, Missing: []api.NodeDuties{}, SinglePointsOfFailure: []api.NodeDuties{only},
+			Missing: []api.NodeDuties{}, SinglePointsOfFailure: []api.NodeDuties{only},
 		}, b.status(t).Redundancy)
 		require.Equal(t, []api.NodeDuties{only}, m.SinglePointsOfFailure)
 

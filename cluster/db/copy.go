@@ -42,7 +42,7 @@ func (d *DB) keepCopy(ctx context.Context) {
 		var err error
 		if c := d.local.Load(); c != nil {
 			err = d.reviewRunning(ctx, c)
-		} else if d.caughtUp() {
+		} else if d.CaughtUp() {
 			err = d.reviewFile(ctx)
 		} else if d.wanted.Load() {
 			err = errNotCaughtUp
@@ -63,7 +63,7 @@ func (d *DB) keepCopy(ctx context.Context) {
 
 // reviewInterval is short while the node starts, and requests may wait for it.
 func (d *DB) reviewInterval() time.Duration {
-	if d.local.Load() == nil && !d.caughtUp() {
+	if d.local.Load() == nil && !d.CaughtUp() {
 		return 2 * pollInterval
 	}
 	return maintainInterval

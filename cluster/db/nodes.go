@@ -99,6 +99,16 @@ func (d *DB) MayHaveRows() bool {
 	return d.IsPostgres() || d.cfg.Node == "" || d.inRegions(d.Status().Copies)(d.member(d.self))
 }
 
+// UnknownNode returns Config.Node if the mesh has never had such a node, as after a typing error.
+func (d *DB) UnknownNode() mesh.NodeID {
+	node := d.cfg.Node
+	if node == "" || d.IsPostgres() || !d.CaughtUp() || d.Host() == "" || d.member(node).ID != "" || d.dismissed(node) ||
+		d.deps.Absent != nil && d.deps.Absent(node) {
+		return ""
+	}
+	return node
+}
+
 // hostOrFounder returns the node to ask first. It is empty if no node may found the database.
 func (d *DB) hostOrFounder() mesh.NodeID {
 	s := d.Placement().Seats
@@ -111,10 +121,11 @@ func (d *DB) hostOrFounder() mesh.NodeID {
 	return d.firstMember()
 }
 
-func (d *DB) caughtUp() bool { return d.deps.Joined() && d.raft.View().CaughtUp }
+// CaughtUp reports whether this node knows the latest placement. Until then Status may be that of its last process.
+func (d *DB) CaughtUp() bool { return d.deps.Joined() && d.raft.View().CaughtUp }
 
 func (d *DB) awaitCaughtUp(ctx context.Context) error {
-	for until := time.Now().Add(RaftTimeout); !d.caughtUp(); {
+	for until := time.Now().Add(RaftTimeout); !d.CaughtUp(); {
 		if time.Now().After(until) || !wait.For(ctx, pollInterval) {
 			return errNotCaughtUp
 		}

@@ -44,7 +44,7 @@ type DatabaseStatus struct {
 
 // Redundancy says which nodes the mesh has lost, and which it cannot afford to lose.
 type Redundancy struct {
-	// FailureTolerance is how many more voters can fail without the loss of the quorum.
+	// FailureTolerance is how many more voters can fail without the loss of the quorum, or of the database's.
 	FailureTolerance int `json:"failure_tolerance"`
 	// Missing has the nodes that have left within a month, unless they are revoked, or were ephemeral and held nothing.
 	Missing []NodeDuties `json:"missing"`

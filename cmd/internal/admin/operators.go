@@ -165,7 +165,7 @@ backup. If the role is wrong, use 'set', which confirms too. If a passkey is los
 				return err
 			}
 			return o.print(cmd, out, func(t *terminalText) {
-				t.line("%s can sign in as %s.", quoteName(out.User), roleText(out.Role))
+				t.line("%s is confirmed as %s. Without a passkey, invite them again.", quoteName(out.User), roleText(out.Role))
 			})
 		},
 	}

@@ -77,7 +77,7 @@ func (s *meshStatus) healthLines() (lines []string) {
 	switch {
 	case s.Ownership.Leader == "":
 	case r.FailureTolerance == 0:
-		add("Failure tolerance: none, the quorum needs every live voter")
+		add("Failure tolerance: none")
 	default:
 		add("Failure tolerance: the quorum survives the loss of %d of the live voters", r.FailureTolerance)
 	}

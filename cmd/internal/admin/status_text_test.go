@@ -70,6 +70,6 @@ func TestStatusOfTheWholeMesh(t *testing.T) {
 		"Warning: nodes disagree on keys: one value on b c, another on a",
 		"Warning: e is missing (last seen 1m25s ago), and with it the calls database: start it, or revoke it if it is gone for good",
 		"Warning: the autoscaled voter f is gone (last seen 5s ago): the leader replaces it as soon as another node can vote",
-		"Failure tolerance: none, the quorum needs every live voter",
+		"Failure tolerance: none",
 	}, s.healthLines())
 }

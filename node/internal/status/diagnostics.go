@@ -141,7 +141,7 @@ func (d *Diagnostics) Warnings(now time.Time) (list []warnings.Warning) {
 	if text := d.deps.Proxies.Warning(now); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Proxy, Text: text})
 	}
-	if state := d.deps.Calls.Database(); d.areLostForGood(d.deps.DB.Status().Copies) {
+	if state := d.deps.Calls.Database(); d.deps.DB.CaughtUp() && d.areLostForGood(d.deps.DB.Status().Copies) {
 		text := fmt.Sprintf("the calls database was on node %s, which is revoked, and %d calls wait for it: "+
 			"run 'meridian restore FILE --only database' on another node, or without a backup 'meridian new-database'; "+
 			"see docs/runbook/no-leader.md first", state.Node, state.Waiting)
@@ -153,6 +153,10 @@ func (d *Diagnostics) Warnings(now time.Time) (list []warnings.Warning) {
 	} else if host, _ := d.deps.Gossip.Lookup(state.Node); host.Ephemeral && len(d.deps.DB.Status().Copies) == 1 {
 		text := fmt.Sprintf("the calls database is on the ephemeral node %s, and ends with it: "+
 			"add fixed nodes, or move to PostgreSQL", state.Node)
+		list = append(list, warnings.Warning{About: warnings.CallsDatabase, Text: text})
+	}
+	if node := d.deps.DB.UnknownNode(); node != "" {
+		text := fmt.Sprintf("calls.database_node names %s, which is no node of the mesh: correct it, or remove it", node)
 		list = append(list, warnings.Warning{About: warnings.CallsDatabase, Text: text})
 	}
 	if text := d.deps.Sessions.Problem(now); text != "" {

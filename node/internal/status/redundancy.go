@@ -34,8 +34,12 @@ func redundancyOf(
 	behind := func(m mesh.NodeInfo) bool { return slices.Contains(database.Behind, m.ID) }
 	spare := spareVotes(live, voters)
 	spareCopies := spareVotes(slices.DeleteFunc(slices.Clone(live), behind), database.Voters)
+	tolerance := spare
+	if len(database.Voters) > 0 {
+		tolerance = min(spare, spareCopies)
+	}
 	r := &api.Redundancy{
-		FailureTolerance: max(0, spare), Missing: []api.NodeDuties{}, SinglePointsOfFailure: []api.NodeDuties{},
+		FailureTolerance: max(0, tolerance), Missing: []api.NodeDuties{}, SinglePointsOfFailure: []api.NodeDuties{},
 	}
 	for _, m := range live {
 		d := api.NodeDuties{

@@ -55,7 +55,9 @@ func TestWhatTheLossOfEachNodeCosts(t *testing.T) {
 			live = append(live, mesh.NodeInfo{ID: id})
 		}
 		got, database := map[mesh.NodeID]string{}, db.Status{Voters: ids(c.database), Standby: c.standby}
-		for _, d := range redundancyOf(live, nil, ids(c.voters), database).SinglePointsOfFailure {
+		r := redundancyOf(live, nil, ids(c.voters), database)
+		require.Equal(t, len(c.want) == 0, r.FailureTolerance > 0, name)
+		for _, d := range r.SinglePointsOfFailure {
 			got[d.Node] = d.Holds
 		}
 		require.Equal(t, c.want, got, name)

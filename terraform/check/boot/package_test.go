@@ -42,7 +42,7 @@ projects: {seal_key: the-seal-key-of-the-mesh-in-this-test}
 backup: {every: 1m, storage: {folder: /var/backups/meridian}}
 `))
 	m.Run("systemctl enable --now meridian")
-	until("meridian status " + file + " | grep 'a has the calls database and the intermediate CA'")
+	until("meridian status " + file + " | grep 'a has .*the only copy of the calls database'")
 	running := m.Run(pid)
 
 	_, err = m.Try("sed -i 's/^calls:/cals:/; s/first-admin/second-admin/' " + file + " && systemctl reload meridian")

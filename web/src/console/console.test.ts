@@ -165,7 +165,7 @@ it('says the failure tolerance while there is a leader', () => {
     node: 'a', time: '', nodes: [], views: [], ownership: { leader, term: 1, voters: [] }, failure_tolerance,
   }).tolerance
   expect([of('a', 0), of('a', 1), of('', 0), of('a')]).toEqual([
-    'none, the quorum needs every live voter', 'the quorum survives the loss of 1 of the live voters',
+    'none', 'the quorum survives the loss of 1 of the live voters',
     undefined, undefined,
   ])
 })

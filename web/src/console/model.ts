@@ -95,8 +95,7 @@ export function meshOf(answer: Answer, before?: Mesh): Mesh {
 
 function toleranceOf({ ownership, failure_tolerance: voters }: Answer): string | undefined {
   if (!ownership.leader || voters === undefined) return undefined
-  return voters ? `the quorum survives the loss of ${voters} of the live voters`
-    : 'none, the quorum needs every live voter'
+  return voters ? `the quorum survives the loss of ${voters} of the live voters` : 'none'
 }
 
 function meshNode(n: NodeStatus, answer?: { problem?: string; view?: NodeView }): MeshNode {
