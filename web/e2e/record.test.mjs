@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { describe } from 'node:test'
 import { press } from './controls.mjs'
 import { asPhone, chooses } from './devices.mjs'
+import { sharedURL } from './mesh.mjs'
 import { until } from './people.mjs'
 import { useMesh } from './scene.mjs'
 
@@ -36,7 +37,7 @@ describe('recordings', () => {
 
     await row.and(ada.page.locator('[data-state=complete], [data-state=failed], [data-state=aborted]')).waitFor()
     assert.match(await row.innerText(), /Ready · \d+:\d\d · [\d.]+\s[kM]B/)
-    await ada.page.goto(`${us.http}/?${new URLSearchParams(asked)}`) // a reload of the lobby's URL
+    await ada.page.goto(`${sharedURL(us)}/?${new URLSearchParams(asked)}`) // A script reads only its origin's video.
     await ada.press(/^Play the recording/)
     const player = ada.control('recording-player')
     await until('the player has the video', () => player.evaluate((v) => v.readyState >= v.HAVE_CURRENT_DATA))

@@ -153,7 +153,11 @@ func TestStaleCopyOfTheDatabaseIsRefused(t *testing.T) {
 				})
 				require.NoError(t, err)
 				time.Sleep(5 * time.Second)
-				m.b.as("").ok("GET", "/v1/users/first", "") // The operator has decided for the copy.
+				if name == "erasure" {
+					m.b.as("").refused(404, "no_user", "GET", "/v1/users/first", "")
+				} else {
+					m.b.as("").ok("GET", "/v1/users/first", "") // The operator has decided for the copy.
+				}
 				m.c.as("carol").block("eve")
 				m.b.as("eve").cannotCall(404, "no_user", "carol")
 				m.b.as("bob").call("carol")
