@@ -37,11 +37,14 @@ describe('recordings', () => {
 
     await row.and(ada.page.locator('[data-state=complete], [data-state=failed], [data-state=aborted]')).waitFor()
     assert.match(await row.innerText(), /Ready · \d+:\d\d · [\d.]+\s[kM]B/)
-    await ada.page.goto(`${sharedURL(us)}/?${new URLSearchParams(asked)}`) // A script reads only its origin's video.
+    await ada.page.goto(`${us.http}/?${new URLSearchParams(asked)}`) // a reload of the lobby's URL
     await ada.press(/^Play the recording/)
     const player = ada.control('recording-player')
     await until('the player has the video', () => player.evaluate((v) => v.readyState >= v.HAVE_CURRENT_DATA))
     assert.ok((await player.evaluate((v) => v.duration)) >= recordedMs / 1000 - 1)
+    // A script reads only the video of its page's origin.
+    await player.evaluate((v, shared) => void (v.src = v.src.replace(shared, '')), sharedURL(us))
+    await until('this node serves it too', () => player.evaluate((v) => v.readyState >= v.HAVE_CURRENT_DATA))
     await player.evaluate(observe)
     await until('the player shows both cameras and plays sound', () => ada.page.evaluate(() => window.played.cameras && window.played.sound))
 
