@@ -48,7 +48,7 @@ func oddFile(t testing.TB) Config {
 	require.NoError(t, err, "a dump has to carry every table and column")
 	samples := map[columnType][]any{
 		typeText:    {"", "a", "B", "é\u2028😀", `'"\?$1 <&>`, "\n\t\\N", "2026-01-02 03:04:05", "007"},
-		typeInteger: {int64(0), int64(math.MaxInt64), int64(math.MinInt64), int64(1<<53 + 1)},
+		typeInteger: {0, int64(math.MaxInt64), int64(math.MinInt64), int64(1<<53 + 1), 1, -1, 2, -2},
 		typeBoolean: {true, false},
 		typeFloat:   {0.1, 3.0, math.MaxFloat64, math.SmallestNonzeroFloat64, math.Inf(1), math.Inf(-1), math.Copysign(0, -1), 1.0 / 3},
 		typeBytes:   {[]byte{}, []byte{0}, []byte("a"), []byte("B"), []byte("007"), []byte{0xff, 0, 0xfe}, []byte(`\x41'`), []byte("\n")},
