@@ -169,8 +169,14 @@ func requireAnswer(t *testing.T, release answers, question string, answer any) {
 	var got any
 	require.NoError(t, json.Unmarshal(text, &got))
 	dropAdded(got, release.Found[question])
-	require.Equal(t, link.ReplaceAllString(indent(t, release.Found[question]), "$1"), link.ReplaceAllString(indent(t, got), "$1"), question)
+	stored := func(answer any) string {
+		return locationOfAbsent.ReplaceAllString(link.ReplaceAllString(indent(t, answer), "$1"), "$1")
+	}
+	require.Equal(t, stored(release.Found[question]), stored(got), question)
 }
+
+// locationOfAbsent matches that of the recording whose node is down. Release 0.4 had no link for it, only a path.
+var locationOfAbsent = regexp.MustCompile(`("filename": "board\.mp4",\s+"location": ")[^"]+`)
 
 // link matches a URL at the node. Only its path is stored: the rest depends on the node's port and on the time.
 var link = regexp.MustCompile(`http://[\d.:]+(/[^?"]+)(\?[^"]+)?`)
