@@ -48,8 +48,8 @@ type recordingSection struct {
 		Origin string `yaml:"origin"`
 		// The heights of the renditions below the size that a request asks for. Those above three quarters of it are left out. Default: `[720, 360, 180]`.
 		Renditions []int `yaml:"renditions"`
-		// How much live HLS a node serves, in Mbit/s, from 1 to 100000. Further requests get status 503.
-		MaxMbps *int `yaml:"max_mbps"`
+		// How much live HLS a node serves, in Mbit/s; 0 stands for the default. Further requests get status 503.
+		MaxMbps int `yaml:"max_mbps"`
 	} `yaml:"hls"`
 }
 
@@ -74,7 +74,7 @@ func (s *recordingSection) to(c *recording.Config) {
 	if len(s.HLS.Renditions) > 0 {
 		c.HLS.Renditions = s.HLS.Renditions
 	}
-	set(&c.HLS.MaxMbps, s.HLS.MaxMbps)
+	c.HLS.MaxMbps = cmp.Or(s.HLS.MaxMbps, c.HLS.MaxMbps) // Release 0.4 writes 0 into its files.
 	set(&c.Composers, s.Composers)
 	set((*Duration)(&c.MaxDuration), s.MaxDuration)
 	set((*Duration)(&c.Keep), s.Keep)
