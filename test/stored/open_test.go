@@ -169,14 +169,19 @@ func requireAnswer(t *testing.T, release answers, question string, answer any) {
 	var got any
 	require.NoError(t, json.Unmarshal(text, &got))
 	dropAdded(got, release.Found[question])
-	stored := func(answer any) string {
-		return locationOfAbsent.ReplaceAllString(link.ReplaceAllString(indent(t, answer), "$1"), "$1")
+	stored := func(answer any) string { return link.ReplaceAllString(indent(t, answer), "$1") }
+	want := stored(release.Found[question])
+	if question == "egress" {
+		want = strings.Replace(want, pathOfAbsent, linkOfAbsent, 1)
 	}
-	require.Equal(t, stored(release.Found[question]), stored(got), question)
+	require.Equal(t, want, stored(got), question)
 }
 
-// locationOfAbsent matches that of the recording whose node is down. Release 0.4 had no link for it, only a path.
-var locationOfAbsent = regexp.MustCompile(`("filename": "board\.mp4",\s+"location": ")[^"]+`)
+// Release 0.4 lists the recording of a node that is down with a path. Now it has a link like any other.
+const (
+	pathOfAbsent = "/tmp/TestWhatTheReleaseStoredOpenswrite1918418861/001/encrypted/board.mp4"
+	linkOfAbsent = "/v1/recordings/EG_5ZshDDQ4t5v5/file"
+)
 
 // link matches a URL at the node. Only its path is stored: the rest depends on the node's port and on the time.
 var link = regexp.MustCompile(`http://[\d.:]+(/[^?"]+)(\?[^"]+)?`)
