@@ -13,7 +13,6 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/livekit/protocol/livekit"
-	lksdk "github.com/livekit/server-sdk-go/v2"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/node"
@@ -48,7 +47,7 @@ func TestEgressStreamsWithTheSDK(t *testing.T) {
 		c.Media.Recording.Storage.Folder, c.Media.Recording.Composers = folder, 2
 		c.Media.Recording.WebhookNetworks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	}, "us-east", "eu-west")
-	egress := lksdk.NewEgressClient(nodes[1].http(), testKey, testSecret)
+	egress := repeatingEgress(t, nodes[1].http())
 	publications, _ := join(t, nodes[0], "r", "alice", personOptions{manual: true, silent: true}).bot(t)
 
 	var track *livekit.EgressInfo

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/livekit/protocol/livekit"
-	lksdk "github.com/livekit/server-sdk-go/v2"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -29,7 +28,7 @@ import (
 func startLiveHLS(t *testing.T, api string, height int32) (id, directory string) {
 	var info *livekit.EgressInfo
 	require.Eventually(t, func() bool { // The node has to learn of the room.
-		info, _ = lksdk.NewEgressClient(api, testKey, testSecret).StartRoomCompositeEgress(t.Context(), &livekit.RoomCompositeEgressRequest{
+		info, _ = repeatingEgress(t, api).StartRoomCompositeEgress(t.Context(), &livekit.RoomCompositeEgressRequest{
 			RoomName:       "r",
 			Options:        &livekit.RoomCompositeEgressRequest_Advanced{Advanced: &livekit.EncodingOptions{Width: height * 16 / 9, Height: height, Framerate: 10}},
 			SegmentOutputs: []*livekit.SegmentedFileOutput{{Protocol: livekit.SegmentedFileProtocol_HLS_FMP4_PROTOCOL}},
@@ -171,7 +170,7 @@ func TestLiveHLSOutlastsItsNode(t *testing.T) {
 			require.Regexp(t, "DISCONTINUITY(-SEQUENCE:[1-9])?\n", v.text)
 			v.more(t, 2)
 
-			egress := lksdk.NewEgressClient(eu.http(), testKey, testSecret)
+			egress := repeatingEgress(t, eu.http())
 			_, err = egress.StopEgress(t.Context(), &livekit.StopEgressRequest{EgressId: id})
 			require.NoError(t, err)
 			v.until(t, func() bool { return strings.HasSuffix(v.text, "#EXT-X-ENDLIST\n") })
@@ -200,7 +199,10 @@ func TestLiveHLSOutlastsItsNode(t *testing.T) {
 			require.NoError(t, err)
 			status, text := eu.ask(t, backend, http.MethodGet, "/v1/recordings", "")
 			require.Contains(t, text, result.PlaylistLocation, status)
-			status, text = eu.ask(t, backend, http.MethodDelete, "/v1/recordings/"+id, "")
+			require.Eventually(t, func() bool {
+				status, text = eu.ask(t, backend, http.MethodDelete, "/v1/recordings/"+id, "")
+				return status != http.StatusServiceUnavailable
+			}, patience(t), 50*time.Millisecond)
 			require.Equal(t, http.StatusNoContent, status, text)
 			require.Eventually(t, func() bool { return missing(v.url) && missing(directory+v.names[v.next-1]) }, patience(t), 50*time.Millisecond)
 			left, _ := filepath.Glob(filepath.Join(folder, ".hls", "*"))

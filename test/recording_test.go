@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/livekit/protocol/livekit"
-	lksdk "github.com/livekit/server-sdk-go/v2"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -69,7 +68,7 @@ func TestRecordingWithConsent(t *testing.T) {
 		c.Media.Recording.Storage.Folder, c.Media.Recording.Consent, c.Webhooks = folder, mesh.ConsentRequired, []node.Webhook{{URL: receiver.URL}}
 	}, "us-east", "eu-west")
 	us, eu := nodes[0], nodes[1]
-	egress := lksdk.NewEgressClient(eu.http(), testKey, testSecret)
+	egress := repeatingEgress(t, eu.http())
 	current := func() *livekit.EgressInfo {
 		list, _ := egress.ListEgress(t.Context(), &livekit.ListEgressRequest{RoomName: "r"})
 		if len(list.GetItems()) == 0 {
@@ -167,7 +166,7 @@ func TestTrackEgressFromItsWebhookToErasure(t *testing.T) {
 		return microphone != ""
 	}, patience(t), 50*time.Millisecond)
 
-	egress := lksdk.NewEgressClient(eu.http(), testKey, testSecret)
+	egress := repeatingEgress(t, eu.http())
 	request := &livekit.TrackEgressRequest{
 		RoomName: "r", TrackId: string(microphone), Output: &livekit.TrackEgressRequest_File{File: &livekit.DirectFileOutput{Filepath: "./{publisher_identity}.webm"}},
 		Webhooks: []*livekit.WebhookConfig{{Url: receiver.URL, SigningKey: "unknown", FilterParams: &livekit.FilterParams{IncludeEvents: []string{"egress_ended"}}}},
