@@ -8,7 +8,6 @@ import (
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/audit"
-	"github.com/meridian-sfu/meridian/internal/disk"
 )
 
 // AuditLog takes the requests of the audit log to the database.
@@ -48,7 +47,9 @@ func (a *AuditLog) serve(ctx context.Context, r *audit.Request) (*audit.Response
 	log, out := sqldb.AuditLog{Engine: engine}, new(audit.Response)
 	switch {
 	case len(r.Write) > 0:
-		err = a.write(ctx, log, slices.Clone(r.Write))
+		if out.Space = a.space(); out.Space != audit.SpaceNone {
+			err = a.write(ctx, log, slices.Clone(r.Write))
+		}
 	case r.Erase != nil && r.Erase.ID == "" && (!a.caughtUp() || a.db.deps.ErasedAt == nil):
 		err = errErasuresUnknown
 	case r.Erase != nil:
@@ -64,15 +65,19 @@ func (a *AuditLog) serve(ctx context.Context, r *audit.Request) (*audit.Response
 	return out, nil
 }
 
+func (a *AuditLog) space() audit.Space {
+	switch {
+	case a.db.checkRoomForCopies(2) == nil:
+		return ""
+	case a.db.checkRoomForCopies(1) == nil:
+		return audit.SpaceScarce
+	}
+	return audit.SpaceNone
+}
+
 func (a *AuditLog) write(ctx context.Context, log sqldb.AuditLog, lines []audit.Line) error {
 	if !a.caughtUp() {
 		return errErasuresUnknown
-	}
-	if !a.db.IsPostgres() {
-		// The lines must not take the space that Raft, recordings and calls need.
-		if err := disk.CheckRoom(a.db.cfg.Dir, 0); err != nil {
-			return err
-		}
 	}
 	if erasedAt := a.db.deps.ErasedAt; erasedAt != nil {
 		for i := range lines {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
-	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 )
@@ -60,9 +59,8 @@ func (d *DB) serveTimelines(ctx context.Context, r *session.Request) (*session.R
 			return new(session.Response), nil
 		}
 	}
-	if len(r.Write) > 0 && !d.IsPostgres() {
-		// Timelines must not take the space that Raft, recordings and calls need.
-		if err := disk.CheckRoom(d.cfg.Dir, 0); err != nil {
+	if len(r.Write) > 0 {
+		if err := d.checkRoomForCopies(1); err != nil {
 			return nil, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode"
 	"unicode/utf16"
@@ -26,6 +27,9 @@ const (
 	// Unauthenticated callers must not be able to fill the disk or the database.
 	maxUnauthenticated      = 10 // lines per second
 	maxUnauthenticatedDaily = 10_000
+	// While the database is short of space, nobody may take what is left from the others.
+	rationDaily = 10_000 // lines of an actor in a project
+	maxRationed = 1 << 16
 
 	timeLayout = "2006-01-02T15:04:05.000000Z"
 )
@@ -102,11 +106,19 @@ type Log struct {
 
 	unauthenticated, unauthenticatedDaily *ratelimit.Limiter
 
+	rations  *ratelimit.Keyed[actor]
+	rationed atomic.Bool // set by the Store
+
 	clock clock            // used by Run only
 	retry <-chan time.Time // used by Run only; set by a write that fails
 
 	mu   sync.Mutex
 	lost int // guarded by mu; lost lines since the last one accepted
+}
+
+type actor struct {
+	project mesh.Project
+	name    string
 }
 
 // New creates the log of a node.
@@ -119,6 +131,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Log, error) 
 		cfg: cfg, log: log, metrics: m, queue: make(chan waiting, maxWaiting), outbox: newOutbox(cfg.Outbox),
 		unauthenticated:      ratelimit.New(ratelimit.Per(maxUnauthenticated, time.Second)),
 		unauthenticatedDaily: ratelimit.New(ratelimit.Per(maxUnauthenticatedDaily, 24*time.Hour)),
+		rations:              ratelimit.NewKeyed[actor](ratelimit.Per(rationDaily, 24*time.Hour), maxRationed),
 	}
 	if l.destinations = []*destination{{to: l.outbox}}; cfg.Copy != nil {
 		l.destinations = append(l.destinations, &destination{to: cfg.Copy})
@@ -136,6 +149,10 @@ func (l *Log) Add(e Entry) {
 	defer l.mu.Unlock()
 	if e.Actor == "" && (!l.unauthenticated.Allow(1, now) || !l.unauthenticatedDaily.Allow(1, now)) {
 		l.loseLocked(lostStranger)
+		return
+	}
+	if l.rationed.Load() && !l.rations.Allow(actor{e.Project, e.Actor}, 1, now) {
+		l.loseLocked(lostSpace)
 		return
 	}
 	select {

@@ -63,7 +63,20 @@ type Response struct {
 	Erased int  `json:"erased,omitempty"` // number of changed lines
 
 	Rest *Erasure `json:"rest,omitempty"` // the next step
+
+	Space Space `json:"space,omitempty"` // after a Write
 }
+
+// Space says how much the database's disk has left. Empty is plenty.
+type Space string
+
+// The shortages.
+const (
+	SpaceScarce Space = "scarce" // The lines are written.
+	SpaceNone   Space = "none"   // They are not.
+)
+
+var errNoSpace = errors.New("the disk of its leader has no room to spare for them: enlarge the voters' disks")
 
 // Store is a node's access to the audit log in the database. It is safe for concurrent use.
 type Store struct {
@@ -161,24 +174,32 @@ func (s *Store) sendSegment(ctx context.Context, name string) error {
 		return err
 	}
 	var lines []Line
-	flush := func() (err error) {
-		if len(lines) > 0 {
-			_, err = s.db.Do(ctx, &Request{Write: lines})
-		}
-		lines = nil
-		return err
-	}
 	for text := range bytes.Lines(segment) {
 		if line, ok := Decode(text); ok { // A power failure may have torn one.
 			lines = append(lines, line)
 		}
 		if len(lines) == linesPerRequest {
-			if err := flush(); err != nil {
+			if err := s.write(ctx, lines); err != nil {
 				return err
 			}
+			lines = nil
 		}
 	}
-	return flush()
+	return s.write(ctx, lines)
+}
+
+func (s *Store) write(ctx context.Context, lines []Line) error {
+	if len(lines) == 0 {
+		return nil
+	}
+	a, err := s.db.Do(ctx, &Request{Write: lines})
+	if err != nil {
+		return err
+	}
+	if s.log.rationed.Store(a.Space != ""); a.Space == SpaceNone {
+		return errNoSpace
+	}
+	return nil
 }
 
 // catchUp sends what has been added to the log, if that is quick.
@@ -229,6 +250,10 @@ func (s *Store) Problem() (text string, urgent bool) {
 	}
 	if f := s.failure.Load(); f != nil && time.Since(f.since) >= warnAfter {
 		return fmt.Sprintf("lines of the audit log wait for the database, and only this node has them: %v", f.err), false
+	}
+	if s.log.rationed.Load() {
+		return fmt.Sprintf("the database is short of space, so the audit log takes %d lines a day of each actor: "+
+			"enlarge the voters' disks", rationDaily), false
 	}
 	return "", false
 }

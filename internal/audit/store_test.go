@@ -31,6 +31,7 @@ type table struct {
 	mute    bool // It executes requests, but its answers are lost.
 	lines   map[string]Line
 	written int
+	space   Space
 }
 
 func (d *table) Do(_ context.Context, r *Request) (*Response, error) {
@@ -38,6 +39,9 @@ func (d *table) Do(_ context.Context, r *Request) (*Response, error) {
 	defer d.mu.Unlock()
 	if d.problem != nil {
 		return nil, d.problem
+	}
+	if d.space == SpaceNone {
+		return &Response{Space: d.space}, nil
 	}
 	for _, l := range r.Write {
 		if _, taken := d.lines[l.Position()]; !taken {
@@ -47,7 +51,7 @@ func (d *table) Do(_ context.Context, r *Request) (*Response, error) {
 	if d.written += len(r.Write); d.mute {
 		return nil, context.DeadlineExceeded
 	}
-	return new(Response), nil
+	return &Response{Space: d.space}, nil
 }
 
 // set changes how the table answers, and lets the store try again.
@@ -231,4 +235,31 @@ func TestNoPlaceKeepsAnErasedName(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAFloodLeavesTheLastSpaceToOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine(t, nil)
+		m.start("", io.Discard)
+		flood := func(space Space) (stored int) {
+			m.db.mu.Lock()
+			m.db.space = space
+			m.db.mu.Unlock()
+			before := len(m.db.objects())
+			for _, n := range []int{1, rationDaily + 500} {
+				m.add(slices.Repeat([]Entry{{Object: "flood"}}, n)...)
+				time.Sleep(2 * sendRetry)
+			}
+			return len(m.db.objects()) - before
+		}
+		require.Equal(t, rationDaily+501, flood(""))
+		require.Equal(t, rationDaily+1, flood(SpaceScarce))
+		text, _ := m.Problem()
+		require.Contains(t, text, "short of space")
+		require.Zero(t, flood(SpaceNone))
+
+		m.log.Add(Entry{Project: "clinic", Actor: "user", Object: "quiet"})
+		require.Greater(t, flood(""), rationDaily+500)
+		require.Contains(t, m.db.objects(), "quiet")
+	})
 }
