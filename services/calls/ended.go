@@ -16,6 +16,13 @@ func (s *Service) ErasedSince(id string, issued time.Time) bool {
 	return erased != 0 && !issued.IsZero() && issued.UnixMilli() <= erased
 }
 
+// MayBeErasedSince reports whether a token is older than an erasure for which the deny list has had no room, and which
+// may be its user's.
+func (s *Service) MayBeErasedSince(id string, issued time.Time) bool {
+	forgotten := s.db.deny.view().shards[s.keyOf(id).Shard()].Forgotten()
+	return forgotten != 0 && !issued.IsZero() && issued.UnixMilli() <= forgotten
+}
+
 // TokenEnded reports whether a device that used a token was signed out. If the deny list cannot tell, the settings in
 // this node's memory do, which has those of every user with an inbox here.
 func (s *Service) TokenEnded(id string, token user.TokenID, issued time.Time) bool {

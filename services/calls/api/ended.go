@@ -12,6 +12,8 @@ import (
 var (
 	errErased = httpapi.Coded(http.StatusUnauthorized, "unauthorized",
 		"the token's user was erased after it was issued", "sign in again: a new token makes a new user")
+	errTooOld = httpapi.Coded(http.StatusUnauthorized, "unauthorized",
+		"the token is older than the erasures that the mesh remembers", "get a new token")
 	errTokenEnded = httpapi.Coded(http.StatusUnauthorized, "unauthorized",
 		"a device that used this token was signed out", "get a new token")
 	errDeviceOut = httpapi.Coded(http.StatusForbidden, "signed_out",
@@ -25,6 +27,8 @@ func (r *request) checkEnded() error {
 		return nil
 	case r.calls.ErasedSince(r.id.User, r.id.Issued):
 		return r.checkRepeatedErasure()
+	case r.calls.MayBeErasedSince(r.id.User, r.id.Issued):
+		return errTooOld
 	case !r.calls.TokenEnded(r.id.User, r.token, r.id.Issued):
 		return nil
 	}

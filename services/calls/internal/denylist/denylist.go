@@ -138,6 +138,12 @@ const (
 	Denied
 )
 
+// forgottenKey has, in each shard, the latest of the erasures that did not fit.
+const forgottenKey Key = 1<<64 - 1
+
+// Forgotten returns the time, in Unix milliseconds, up to which any user of the shard may have been erased.
+func (s *Shard) Forgotten() int64 { return s.Entries[forgottenKey].Erased }
+
 // Shard is the part of the list that is one record in Raft.
 type Shard struct {
 	Entries map[Key]Entry
@@ -189,9 +195,16 @@ func (s *Shard) Rebuild(before *Shard, found map[Key]Entry) {
 }
 
 // Trim drops what has expired, and then what does not fit, each from the oldest on: mere versions, old erasures, long
-// lists of marks, other marks, and last the erasures, for which the database cannot stand in.
+// lists of marks, other marks, and last the erasures, for which the database cannot stand in. Those raise Forgotten.
 func (s *Shard) Trim(now time.Time) {
-	size := headerBytes
+	forgotten := s.Forgotten()
+	delete(s.Entries, forgottenKey)
+	defer func() {
+		if forgotten != 0 {
+			s.Entries[forgottenKey] = Entry{Version: forgotten, Erased: forgotten}
+		}
+	}()
+	size := headerBytes + Entry{Version: now.UnixMilli(), Erased: now.UnixMilli()}.size()
 	for k, e := range s.Entries {
 		if !e.Forbids() && e.Erased == 0 && now.Sub(time.UnixMilli(e.Version)) > keepVersion {
 			delete(s.Entries, k)
@@ -209,14 +222,14 @@ func (s *Shard) Trim(now time.Time) {
 		return e.Forbids() || e.Erased != 0 || now.Sub(time.UnixMilli(e.Version)) < time.Minute
 	}
 	drop := func(e *Entry) bool {
-		s.Partial = s.Partial || e.Forbids()
+		s.Partial, forgotten = s.Partial || e.Forbids(), max(forgotten, e.Erased)
 		return false
 	}
 	for _, shrink := range []func(*Entry) (keep bool){
 		needed,
 		func(e *Entry) bool {
 			if !e.Forbids() && now.Sub(time.UnixMilli(e.Erased)) > oldErasure {
-				e.Erased = 0
+				e.Erased, forgotten = 0, max(forgotten, e.Erased)
 			}
 			return needed(e)
 		},

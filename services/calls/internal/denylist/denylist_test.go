@@ -102,3 +102,24 @@ func FuzzDecode(f *testing.F) {
 		require.Equal(t, s, Decode(s.Encode()))
 	})
 }
+
+func TestEveryErasureEndsEarlierTokens(t *testing.T) {
+	for _, span := range []time.Duration{time.Hour, 1000 * 24 * time.Hour} {
+		random, s, erased := rand.New(rand.NewPCG(3, uint64(span))), Decode(""), map[Key]int64{}
+		for i := range 4000 {
+			k, at := Key(random.Uint64()), now.UnixMilli()-random.Int64N(span.Milliseconds())
+			erased[k] = at
+			if s.Put(k, Entry{Version: at, Erased: at}); i%100 == 99 {
+				s.Trim(now)
+				require.LessOrEqual(t, len(s.Encode()), maxShardBytes)
+				s = Decode(s.Encode())
+				require.True(t, i > 1000 || s.Forgotten() == 0, i)
+			}
+		}
+		s.Rebuild(Decode(s.Encode()), nil)
+		for k, at := range erased {
+			require.GreaterOrEqual(t, max(s.Entries[k].Erased, s.Forgotten()), at)
+		}
+		require.Less(t, s.Forgotten(), now.Add(-span/10).UnixMilli(), "the oldest give way")
+	}
+}
