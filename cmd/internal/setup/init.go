@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/node/certificate"
+	"github.com/meridian-sfu/meridian/services/calls/push"
 	"github.com/meridian-sfu/meridian/tenant/account"
 	"github.com/meridian-sfu/meridian/tenant/project"
 	"github.com/meridian-sfu/meridian/tenant/token"
@@ -112,7 +113,8 @@ func (m *machine) found(cmd *cobra.Command, acme certificate.ACME, first string)
 		return err
 	}
 	apiSecret := newSecret()
-	shared := fmt.Appendf(nil, firstShared, apiSecret, newSecret(), acme.Email, acme.Directory, newSecret())
+	shared := fmt.Appendf(nil, firstShared, apiSecret, newSecret(), acme.Email, acme.Directory, newSecret(),
+		push.NewWebPushKey())
 	var invitation *account.Link
 	if first != "" {
 		users := &account.Realm{People: account.Users, Site: project.Passkeys{URL: "https://" + m.Domain}, Keys: token.Keys{"app": apiSecret}}
@@ -159,6 +161,9 @@ http:
       directory: %q
 projects:
   seal_key: %s
+calls:
+  push:
+    web_push_key: %q
 `
 
 const withPasskeys = `auth:
@@ -168,7 +173,7 @@ const withPasskeys = `auth:
 
 const rootKeyNotice = `
 The root key is the one secret to keep. No node has it, and it is shown only now: put it into your password manager.
-'meridian restore' needs it to open a backup, and 'meridian ca import' to revoke a node.
+'meridian restore' needs it to open a backup, and 'meridian ca revoke --root-key' to revoke a node.
   %s
 
 `

@@ -1,8 +1,10 @@
 package push
 
 import (
+	"cmp"
 	"crypto/ecdh"
 	"crypto/hkdf"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
@@ -45,11 +47,15 @@ func deriveVAPID(secret string) vapid {
 	}
 }
 
+// NewWebPushKey returns a random private VAPID key.
+func NewWebPushKey() string { return deriveVAPID(rand.Text() + rand.Text()).private }
+
 // keyRing has the keys with which a browser may have subscribed. A subscription takes messages only from its own key.
 type keyRing struct {
 	configured vapid                 // zero if there is none
 	stored     atomic.Pointer[vapid] // nil until the database has answered
 	secret     func() string
+	first      string // for a database without a key; if empty, the derived one
 }
 
 // all returns the keys, each once. The first is the one for new subscriptions.
@@ -73,7 +79,7 @@ func (p *Pusher) KeyToStore() string {
 	if stored := p.web.keys.stored.Load(); stored != nil {
 		return stored.private
 	}
-	return deriveVAPID(p.web.keys.secret()).private
+	return cmp.Or(p.web.keys.first, deriveVAPID(p.web.keys.secret()).private)
 }
 
 // UseStoredKey takes the private VAPID key that the database keeps. From then on, subscriptions outlast a change of the API keys.
