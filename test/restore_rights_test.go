@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coder/websocket"
 	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -31,6 +32,7 @@ type rights struct {
 	watch         struct{ ID, Code string }
 	host          string // a token that makes links to watch
 	erased        string // the token of a user who was erased before the backup
+	signedOut     []string // tokens of Dora's lost devices: one that the backup has, and a later one
 }
 
 func (n *testNode) inviteOperator(t *testing.T, name string) *signedIn {
@@ -79,8 +81,22 @@ func withdrawRightsAfterABackup(t *testing.T) *rights {
 	succeeds[any](t, n, r.erased, "PUT", "/v1/users/me", "")
 	time.Sleep(2 * time.Second)
 	require.Empty(t, n.refusalCode(t, r.erased, "DELETE", "/v1/users/me", nil))
+	useDevice := func(device string) {
+		dora := userToken(t, "dora")
+		r.signedOut = append(r.signedOut, dora)
+		inbox, _, err := websocket.Dial(t.Context(), n.url+"/v1/inbox?device="+device+"&access_token="+dora, nil)
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+		require.NoError(t, inbox.CloseNow())
+	}
+	useDevice("watch")
 	r.archive, _ = n.fetchBackup(t, func() {})
 
+	useDevice("tablet")
+	backend := backendClock(0).mint(t, "", token.Grant{RoomCreate: true})
+	for _, device := range []string{"watch", "tablet"} {
+		require.Empty(t, n.refusalCode(t, backend, "DELETE", "/v1/devices/"+device+"?user=dora", nil))
+	}
 	for _, device := range succeeds[account.View](t, n, r.phone.Token, "GET", "/v1/account", nil).Devices {
 		if device.ID == "laptop" {
 			require.Empty(t, n.refusalCode(t, r.phone.Token, "DELETE", "/v1/account/passkeys/"+device.Passkey, nil))
@@ -148,6 +164,12 @@ func TestRestoredDatabaseBringsBackNoRightThatANodeKnowsToBeWithdrawn(t *testing
 			assert.Equal(t, "unauthorized", n.refusalCode(t, r.olga.Token, "GET", "/v1/operators", nil), "she is held")
 			backend := backendClock(0).mint(t, "", token.Grant{RoomCreate: true})
 			assert.Equal(t, "no_user", n.refusalCode(t, backend, "GET", "/v1/users/bob/export", nil))
+			for _, ended := range r.signedOut {
+				assert.Equal(t, "unauthorized", n.refusalCode(t, ended, "GET", "/v1/users/me", nil))
+			}
+			status, dora := n.ask(t, userToken(t, "dora"), "GET", "/v1/users/me", "")
+			assert.Equal(t, http.StatusOK, status)
+			assert.Contains(t, dora, `"devices":[]`)
 			assert.Equal(t, "no_user", n.refusalCode(t, userToken(t, "spam"), "POST", "/v1/calls", `{"to":["alice"]}`))
 		}
 		r.olgaIsHeld(t, r.nodes[1])

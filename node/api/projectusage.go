@@ -77,7 +77,8 @@ func (a *API) showUsage(w http.ResponseWriter, r *http.Request, id *mesh.Project
 	u, err := a.deps.ProjectUsage(r.Context(), id, first, last)
 	switch {
 	case errors.Is(err, ErrUsageOff):
-		httpapi.JSON.Write(w, httpapi.New(http.StatusConflict, err.Error(), "read the metrics meridian_project_…; to begin storing, create a project, or set calls.database or calls.database_node"))
+		httpapi.JSON.Write(w, httpapi.New(http.StatusConflict, err.Error(),
+			"read the metrics meridian_project_…; to begin storing, create a project, or set calls.database"))
 		return
 	case errors.Is(err, ErrUnavailable):
 		a.log.Warn("usage not read", "err", err)

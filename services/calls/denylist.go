@@ -158,8 +158,8 @@ func (l *denyList) rebuild(ctx context.Context, origin int64) error {
 	if err := store.On(st).EachRestricted(ctx, found.put); err != nil {
 		return fmt.Errorf("read the users: %w", err)
 	}
-	if err := l.repeatBlocks(ctx, store.On(st), before, origin, &found); err != nil {
-		return fmt.Errorf("repeat the blocks that a restore has undone: %w", err)
+	if err := l.repeatRestrictions(ctx, store.On(st), before, origin, &found); err != nil {
+		return fmt.Errorf("repeat the blocks and sign-outs that a restore has undone: %w", err)
 	}
 	if !before.builtFrom(origin) {
 		if err := l.repeatErasures(ctx, store.On(st), before, &found); err != nil {

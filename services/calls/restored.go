@@ -11,8 +11,8 @@ import (
 	"github.com/meridian-sfu/meridian/services/calls/user"
 )
 
-// This file keeps a restore of the database from undoing what the nodes still know: withdrawn links, blocks and
-// erasures.
+// This file keeps a restore of the database from undoing what the nodes still know: withdrawn links, blocks,
+// sign-outs and erasures.
 
 // withdrawalPeriod is the time in which store.MaxLinks withdrawals of a user are revoked. Further ones are only in the
 // database, so that no user fills the mesh's list.
@@ -76,51 +76,93 @@ func (f *foundEntries) lacked(list *denyView) map[denylist.Key][]denylist.Mark {
 	return all
 }
 
-// repeatBlocks writes the blocks into the database that a list from before a scan has and the database has lost. The
-// list has only hashes, so it tries every user of the project, and misses a block of one whom the database lacks.
-func (l *denyList) repeatBlocks(
+// lapse is what a list has of a user, and the database has lost.
+type lapse struct {
+	user    string
+	marks   []denylist.Mark
+	blocked []string
+	since   int64 // the version in the list, if the database has an earlier one
+}
+
+// repeatRestrictions writes the blocks and sign-outs into the database that a list from before a scan has and the
+// database has lost. The list has only hashes, so it tries every user of the project, and misses a block of one whom
+// the database lacks.
+func (l *denyList) repeatRestrictions(
 	ctx context.Context, st *store.Store, list *denyView, origin int64, found *foundEntries,
 ) error {
 	lacked := found.lacked(list)
 	if len(lacked) == 0 {
 		return nil
 	}
-	blockers := map[mesh.Project]map[denylist.Key]*store.Update{}
+	lapses := map[mesh.Project]map[denylist.Key]*lapse{}
 	if err := st.EachUser(ctx, func(p mesh.Project, u *user.User) {
-		// In the database from which the list was built, a later version has lifted the block.
-		if k := denylist.KeyOf(p, u.ID); lacked[k] != nil && (u.Version < list.entry(k).Version || !list.builtFrom(origin)) {
-			if blockers[p] == nil {
-				blockers[p] = map[denylist.Key]*store.Update{}
+		// In the database from which the list was built, a later version has lifted the restriction.
+		k := denylist.KeyOf(p, u.ID)
+		if listed := list.entry(k).Version; lacked[k] != nil && (u.Version < listed || !list.builtFrom(origin)) {
+			if lapses[p] == nil {
+				lapses[p] = map[denylist.Key]*lapse{}
 			}
-			blockers[p][k] = &store.Update{User: u.ID}
+			if lapses[p][k] = (&lapse{user: u.ID, marks: lacked[k]}); u.Version < listed {
+				lapses[p][k].since = listed
+			}
 		}
-	}); err != nil || len(blockers) == 0 {
+	}); err != nil || len(lapses) == 0 {
 		return err
 	}
 	if err := st.EachUser(ctx, func(p mesh.Project, u *user.User) {
-		for k, up := range blockers[p] {
-			if slices.Contains(lacked[k], k.Caller(u.ID)) {
-				up.Blocked.Add = append(up.Blocked.Add, u.ID)
+		for k, lp := range lapses[p] {
+			if slices.Contains(lp.marks, k.Caller(u.ID)) {
+				lp.blocked = append(lp.blocked, u.ID)
 			}
 		}
 	}); err != nil {
 		return err
 	}
-	for p, updates := range blockers {
-		for _, up := range updates {
-			if len(up.Blocked.Add) == 0 {
-				continue
-			}
-			out, err := l.write(ctx, &store.Request{Project: p, Update: up})
-			if err != nil {
+	for p, ofProject := range lapses {
+		for k, lp := range ofProject {
+			if err := l.repeat(ctx, p, k, lp, found); err != nil {
 				return err
-			}
-			for i := range out.Users {
-				found.put(p, &out.Users[i])
 			}
 		}
 	}
 	return nil
+}
+
+// repeat writes one user's lapse. A mark that nothing explains may be that of a token, so all earlier tokens end.
+func (l *denyList) repeat(ctx context.Context, p mesh.Project, k denylist.Key, lp *lapse, found *foundEntries) error {
+	out, err := l.write(ctx, &store.Request{Project: p, Users: []string{lp.user}})
+	if err != nil || len(out.Users) == 0 {
+		return err
+	}
+	var updates []store.Update
+	if len(lp.blocked) > 0 {
+		updates = append(updates, store.Update{Blocked: user.ListEdit{Add: lp.blocked}})
+	}
+	for _, d := range out.Users[0].Devices {
+		if (denylist.Entry{Marks: lp.marks}).SignsOut(k, d.ID) {
+			updates = append(updates, store.Update{Device: d.ID, Remove: true, Lost: true})
+		}
+	}
+	write := func(up store.Update) error {
+		up.User = lp.user
+		out, err := l.write(ctx, &store.Request{Project: p, Update: &up})
+		for i := 0; err == nil && i < len(out.Users); i++ {
+			found.put(p, &out.Users[i])
+		}
+		return err
+	}
+	for _, up := range updates {
+		if err := write(up); err != nil {
+			return err
+		}
+	}
+	unexplained := func(m denylist.Mark) bool {
+		return m != k.Disturbance() && !slices.Contains(found[k.Shard()][k].Marks, m)
+	}
+	if lp.since == 0 || !slices.ContainsFunc(lp.marks, unexplained) {
+		return nil
+	}
+	return write(store.Update{TokensFrom: time.UnixMilli(lp.since).Unix() + 1})
 }
 
 // repeatErasures erases everybody again whom another database than the list's has from before their erasure.

@@ -1127,7 +1127,7 @@ components:
           required: [engine, waiting]
           properties:
             engine: { type: string, enum: [sqlite, postgres] }
-            node: { type: string, description: Keeps the SQLite file. }
+            node: { type: string, description: Leads the replicated SQLite. }
             problem: { type: string }
             waiting: { type: integer, description: Ended calls that are not stored yet. }
     App:

@@ -39,6 +39,8 @@ type Update struct {
 	Verify bool `json:"verify,omitempty"`
 
 	Token user.TokenID `json:"token,omitempty"` // of the user who asks; it ends when the device is signed out
+
+	TokensFrom int64 `json:"tokens_from,omitempty"` // raises that of the user
 }
 
 func (s *session) update(up *Update, now time.Time, out *Response) error {
@@ -98,6 +100,7 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 		slices.ContainsFunc(was.Contacts, func(id string) bool { return was.ShowsTo(id) && !u.ShowsTo(id) })
 	out.Widened = len(u.Blocked) < len(was.Blocked) || was.Status == user.DoNotDisturb && u.Status != was.Status
 	u.ExpireKeptTokens(now)
+	u.TokensFrom = max(u.TokensFrom, up.TokensFrom)
 	switch d := u.Device(up.Device); {
 	case up.Device == "":
 	case up.Remove:
