@@ -93,7 +93,6 @@ func survivorOf(t *testing.T, configs []node.Config) *testNode {
 	list, err = pki.Revoke(ca, list, pki.Revocation{Node: "b"}, time.Now())
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(cfg.PKI().RevokedFile, []byte(list), 0o600))
-	cfg.Mesh.Bootstrap, cfg.Mesh.Seeds = true, nil // as the runbook says of a node that is left alone
 	return runReady(t, cfg)
 }
 

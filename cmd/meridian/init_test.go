@@ -75,6 +75,8 @@ func TestInitLeavesNoRootKeyOnTheNode(t *testing.T) {
 	require.Equal(t, byIssuer.CA, invite("--ca", laptop).CA)
 	_, err = run("ca", "revoke", "--dir", laptop, "--node", "lost")
 	require.NoError(t, err)
+	_, err = run("ca", "revoke", "--root-key", "--node", "lost")
+	require.ErrorContains(t, err, "--tell", "the list would reach nobody")
 
 	t.Log("where release 0.4 has left the CA, it still signs, since its nodes accept no other signature")
 	require.NoError(t, ca.Save(filepath.Join(dir, "mesh-ca")))

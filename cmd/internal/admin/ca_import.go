@@ -24,13 +24,9 @@ The key is read from standard input, so that other users cannot see it.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			text, err := cli.ReadPasted(cmd, "Paste the root key from 'meridian init':")
+			ca, err := pastedCA(cmd)
 			if err != nil {
 				return err
-			}
-			ca, err := meshnet.ParseRootKey(text)
-			if err != nil {
-				return cli.UsageError("%w", err)
 			}
 			if err := ca.Save(dir); err != nil {
 				return err
@@ -41,4 +37,17 @@ The key is read from standard input, so that other users cannot see it.`,
 	}
 	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "directory for ca.crt and ca.key")
 	return cmd
+}
+
+// pastedCA reads a root key from standard input.
+func pastedCA(cmd *cobra.Command) (*meshnet.CA, error) {
+	text, err := cli.ReadPasted(cmd, "Paste the root key from 'meridian init':")
+	if err != nil {
+		return nil, err
+	}
+	ca, err := meshnet.ParseRootKey(text)
+	if err != nil {
+		return nil, cli.UsageError("%w", err)
+	}
+	return ca, nil
 }

@@ -64,7 +64,7 @@ func (rd *Readiness) Problems() []string {
 	}
 	if !rd.ready.Load() {
 		switch group := rd.deps.Raft.Status(); {
-		case rd.cfg.Joins && len(rd.deps.Gossip.Members()) < 2:
+		case rd.cfg.Joins && len(rd.deps.Gossip.Members()) < 2 && group.Leader != rd.cfg.Node: // A survivor leads alone.
 			text := "no other node of the mesh answers yet: start the others, " +
 				"or check mesh.seeds and that UDP is open between the nodes"
 			// for example, a certificate that is not valid by this machine's clock

@@ -121,9 +121,16 @@ func TestTutorialOfThreeMachines(t *testing.T) {
 		}
 		cloud.SetRecords(records...)
 	}
+	idOf := func(name string) string {
+		return strings.TrimSpace(on[name].Run(`sed -n 's/^  id: "\(.*\)"/\1/p' /etc/meridian/meridian.yaml`))
+	}
+	revoke := func(ids, witness string) {
+		on[witness].Run("echo " + rootKey.FindString(printed) + " | meridian ca revoke --root-key --node " + ids +
+			" --tell " + addresses[witness])
+	}
 	// replace follows section 7 for a machine. The new one is in the same region, and has another name.
 	replace := func(name, witness string, meanwhile func()) {
-		id := on[name].Run(`sed -n 's/^  id: "\(.*\)"/\1/p' /etc/meridian/meridian.yaml`)
+		id := idOf(name)
 		address := strings.TrimSuffix(addresses[name], "10") + "20"
 		on[name].Terminate()
 		delete(addresses, name)
@@ -132,8 +139,7 @@ func TestTutorialOfThreeMachines(t *testing.T) {
 		}
 		meanwhile()
 		setRecords()
-		on[witness].Run("cd $(mktemp -d) && echo " + rootKey.FindString(printed) + " | meridian ca import --dir ca && " +
-			"meridian ca revoke --dir ca --node " + strings.TrimSpace(id) + " --tell " + addresses[witness])
+		revoke(id, witness)
 		on[name], addresses[name] = bareMachine(t, cloud, name+"2", address, 0), address
 		line := joinLine.FindString(on[witness].Run("meridian invite"))
 		on[name].Run("dpkg --install meridian.deb && " + line + " | meridian join --systemd")
@@ -149,9 +155,17 @@ func TestTutorialOfThreeMachines(t *testing.T) {
 	replace("second", "third", func() {})
 	replace("third", "first", func() {})
 
-	for _, m := range on {
-		m.Terminate()
-	}
+	t.Log("two of three are lost for good")
+	lost := idOf("first") + "," + idOf("second")
+	on["first"].Terminate()
+	on["second"].Terminate()
+	revoke(lost, "third")
+	admin.isServedBy(addresses["third"])
+	on["third"].Run("systemctl restart meridian")
+	awaitOutput(t, on["third"], "meridian status | grep leader", "…")
+	admin.isServedBy(addresses["third"])
+
+	on["third"].Terminate()
 	cloud.SetRecords(domain+". A "+newIP, delegation)
 	on["new"] = bareMachine(t, cloud, "new", newIP, 0)
 	on["new"].Upload("/backups.tar", backups)
