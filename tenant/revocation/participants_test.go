@@ -2,6 +2,7 @@ package revocation
 
 import (
 	"encoding/binary"
+	"strconv"
 	"testing"
 	"time"
 
@@ -56,6 +57,30 @@ func TestFullListForgetsNothing(t *testing.T) {
 			require.False(t, n.Refuses(shop, "other", daysAgo(39)))
 			require.False(t, n.Refuses(radio, "other", daysAgo(400)), "another project")
 			require.True(t, n.Refuses(radio, "old", daysAgo(41)))
+		}
+	})
+}
+
+// The keys of the default project have no tag, but the end of a hash may look like one, and then has its own floor.
+func TestFloorsForgetNothingOfTheDefaultProject(t *testing.T) {
+	var who mesh.Identity
+	for i := 0; who == "" || datedTokens.key("r", who).project() == (tag{}); i++ {
+		who = mesh.Identity(strconv.Itoa(i))
+	}
+	withCluster(t, func(c *stores) {
+		a, now, ctx := c.start("a"), time.Now(), c.t.Context()
+		then := now.AddDate(-2, 0, 0).Unix()
+		require.NoError(t, a.Remove(ctx, "r", who, Cutoff{Start: then, Expiry: now.Unix()}))
+		time.Sleep(5 * time.Second) // until the node's own copy has settled
+
+		floors, old := a.floorsFor(tag{}, now) // as makeRoom does in a full list
+		require.NoError(t, a.commit(ctx, floors))
+		require.NoError(t, a.deps.Store.Delete(ctx, old...))
+		for _, n := range []*node{a, c.startWithTable("late", true)} {
+			require.Zero(t, n.before(datedTokens.key("r", who)), "a floor has replaced the record")
+			require.True(t, n.Refuses("r", who, mesh.TokenDate{Start: then - 1}))
+			require.False(t, n.Refuses("r", who, mesh.TokenDate{Start: then}))
+			require.False(t, n.Refuses("r", "other", mesh.TokenDate{Start: then - 1}))
 		}
 	})
 }
