@@ -7,12 +7,14 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -231,13 +233,16 @@ func TestNoKeyIsStored(t *testing.T) {
 		m.b.as("bob").acceptWithKey(id, publicKeyOf("bob"))
 		alice.ok("PUT", "/v1/calls/"+id+"/key", newKey(1, "alice", "bob"))
 		time.Sleep(5 * time.Second)
-		files, err := filepath.Glob(filepath.Join(m.a.dir, "*"))
-		require.NoError(t, err)
+		synctest.Wait() // No file comes or goes during the walk.
 		var disk []byte
-		for _, name := range append(files, filepath.Join(m.a.dir, "raft", "raft.db")) {
-			b, _ := os.ReadFile(name) // One is a folder.
+		require.NoError(t, filepath.WalkDir(m.a.dir, func(name string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() {
+				return err
+			}
+			b, err := os.ReadFile(name)
 			disk = append(disk, b...)
-		}
+			return err
+		}))
 		require.True(t, bytes.Contains(disk, []byte(`"room":"call-`+id)))
 		for _, key := range []string{publicKeyOf("alice"), publicKeyOf("bob"), sealedFor("bob", 1)} {
 			require.False(t, bytes.Contains(disk, []byte(key)))
