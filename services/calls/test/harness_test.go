@@ -48,8 +48,8 @@ func keys() token.Keys { return token.Keys{"app": secret} }
 // inBothMeshes runs a scenario with three nodes. If TestScenariosWithNineNodes lists it, that runs it with nine, of which most know nothing of a call.
 func inBothMeshes(t *testing.T, scenario func(t *testing.T)) { testbubble.Run(t, scenario) }
 
-// cluster is a mesh of the nodes a, b and c, and perhaps more. Each is a region. Node a has the only copy of the
-// database, so that a test can take that away.
+// cluster is a mesh of the nodes a, b and c, and perhaps more. Each is a region. Unless it is replicated, node a has
+// the only copy of the database, so that a test can take that away.
 type cluster struct {
 	t       *testing.T
 	cfg     calls.Config
@@ -102,9 +102,23 @@ func newCluster(t *testing.T, change ...func(*calls.Config)) *cluster {
 }
 
 func newClusterDialling(t *testing.T, dial dialer, change ...func(*calls.Config)) *cluster {
-	m := startCluster(t, dial, change...)
+	return startCluster(t, dial, change...).awaitDatabase()
+}
+
+// newReplicatedCluster is newCluster with a database for which all nodes vote.
+func newReplicatedCluster(t *testing.T) *cluster {
+	m := emptyCluster(t, nil)
+	m.replicated = true
+	m.startNodes().awaitDatabase()
+	eventually(t, "all nodes vote", func() bool {
+		return !slices.ContainsFunc(m.all(), func(n *node) bool { return len(n.db.Status().Voters) < 3 })
+	})
+	return m
+}
+
+func (m *cluster) awaitDatabase() *cluster {
 	for _, n := range m.all() {
-		eventually(t, "the database answers", func() bool {
+		eventually(m.t, "the database answers", func() bool {
 			return n.as("").do("PUT", "/v1/users/first", "").status == http.StatusOK && n.Database().Problem == ""
 		})
 	}
@@ -113,7 +127,11 @@ func newClusterDialling(t *testing.T, dial dialer, change ...func(*calls.Config)
 
 // startCluster starts the nodes at once, and does not wait for them.
 func startCluster(t *testing.T, dial dialer, change ...func(*calls.Config)) *cluster {
-	m, ids := emptyCluster(t, dial, change...), "abc"
+	return emptyCluster(t, dial, change...).startNodes()
+}
+
+func (m *cluster) startNodes() *cluster {
+	t, ids := m.t, "abc"
 	if strings.HasPrefix(t.Name(), "TestScenariosWithNineNodes/") {
 		ids = "abcdefghi"
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func TestTokenOfALostDeviceEndsWithIt(t *testing.T) {
-	onBothEngines(t, func(t *testing.T, m *cluster) {
+	onBothEnginesWithOneVoter(t, func(t *testing.T, m *cluster) {
 		laptop := m.b.as("bob")
 		ownInbox := laptop.connect("laptop")
 		m.a.as("alice").ok("PUT", "/v1/users/me", "")
@@ -48,7 +48,7 @@ func TestTokenOfALostDeviceEndsWithIt(t *testing.T) {
 
 // An app gets a new token long before the last one expires, and the earlier ones are still on the phone.
 func TestEarlierTokensOfALostDeviceEndWithIt(t *testing.T) {
-	onBothEngines(t, func(t *testing.T, m *cluster) {
+	onBothEnginesWithOneVoter(t, func(t *testing.T, m *cluster) {
 		for _, renewals := range []int{3, user.MaxTokens + 3} {
 			time.Sleep(2 * time.Second)
 			laptop := m.b.as("bob")

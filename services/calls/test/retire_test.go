@@ -55,7 +55,7 @@ func TestErasingOneselfLiftsNoBlock(t *testing.T) {
 }
 
 func TestErasureByANameIsRefused(t *testing.T) {
-	onBothEngines(t, func(t *testing.T, m *cluster) {
+	onBothEnginesWithOneVoter(t, func(t *testing.T, m *cluster) {
 		backend := m.b.as("")
 		backend.ok("PUT", "/v1/users/u-17", `{"name":"Carol King"}`)
 		backend.ok("PUT", "/v1/users/u-18", `{"name":"bob"}`)

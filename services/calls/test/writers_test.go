@@ -20,10 +20,19 @@ import (
 	"github.com/meridian-sfu/meridian/test/support/testdb"
 )
 
-// onBothEngines runs a scenario in a mesh with SQLite, and in one with PostgreSQL.
+// onBothEngines runs a scenario in a mesh with SQLite on three voters, and in one with PostgreSQL.
 func onBothEngines(t *testing.T, scenario func(*testing.T, *cluster)) {
+	onPostgresAnd(t, newReplicatedCluster, scenario)
+}
+
+// onBothEnginesWithOneVoter is for scenarios that take more than twice as long on three voters.
+func onBothEnginesWithOneVoter(t *testing.T, scenario func(*testing.T, *cluster)) {
+	onPostgresAnd(t, func(t *testing.T) *cluster { return newCluster(t) }, scenario)
+}
+
+func onPostgresAnd(t *testing.T, withSQLite func(*testing.T) *cluster, scenario func(*testing.T, *cluster)) {
 	t.Run("sqlite", func(t *testing.T) {
-		testbubble.Run(t, func(t *testing.T) { scenario(t, newCluster(t)) })
+		testbubble.Run(t, func(t *testing.T) { scenario(t, withSQLite(t)) })
 	})
 	t.Run("postgres", func(t *testing.T) {
 		database := testdb.Postgres(t)
