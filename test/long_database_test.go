@@ -58,25 +58,34 @@ type writers struct {
 
 	mu      sync.Mutex
 	checks  []func(url string) error // one for each acknowledged write
-	longest time.Duration            // between two acknowledged writes of one kind, since takeLongest
+	longest time.Duration            // between two acknowledged writes of one kind, since awaitMore
+	kinds   [len(writeKinds)]struct {
+		acknowledged int
+		lastError    error
+	}
 }
+
+var writeKinds = [...]struct {
+	name  string
+	write func(t *testing.T, url, user string) (jwt, path, want string, err error)
+}{{"sign-ins", signInUser}, {"links", makeLink}, {"blocks", blockCaller}}
 
 func startWriters(t *testing.T, m *processes) *writers {
 	w := &writers{mesh: m}
 	var stops []func()
 	var users atomic.Int64
-	for i, write := range []func(t *testing.T, url, user string) (jwt, path, want string, err error){
-		signInUser, makeLink, blockCaller,
-	} {
+	for i, kind := range writeKinds {
 		last := time.Now()
 		stops = append(stops, repeat(t, 50*time.Millisecond, func() {
 			n := users.Add(1)
-			jwt, path, want, err := write(t, m.pick((int(n)+i)%len(m.nodes)).url, fmt.Sprint("user", n))
+			jwt, path, want, err := kind.write(t, m.pick((int(n)+i)%len(m.nodes)).url, fmt.Sprint("user", n))
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			if w.longest = max(w.longest, time.Since(last)); err != nil {
+				w.kinds[i].lastError = err
 				return
 			}
+			w.kinds[i].acknowledged++
 			last, w.checks = time.Now(), append(w.checks, func(url string) error {
 				var got json.RawMessage
 				if _, err := request(t.Context(), "GET", url+path, jwt, "", &got); err != nil {
@@ -96,11 +105,20 @@ func startWriters(t *testing.T, m *processes) *writers {
 	return w
 }
 
-// awaitMore waits for further acknowledged writes, and returns the longest time without one of some kind.
+// awaitMore waits for 20 more acknowledged writes of each kind, and returns the longest time without one of some kind.
 func (w *writers) awaitMore(t *testing.T) (longest time.Duration) {
-	count := func() int { w.mu.Lock(); defer w.mu.Unlock(); return len(w.checks) }
-	before := count()
-	require.Eventually(t, func() bool { return count() >= before+60 }, patience(t), 10*time.Millisecond)
+	t.Helper()
+	w.mu.Lock()
+	before := w.kinds
+	w.mu.Unlock()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for i, kind := range w.kinds {
+			assert.GreaterOrEqual(c, kind.acknowledged-before[i].acknowledged, 20,
+				"%s; the last error: %v", writeKinds[i].name, kind.lastError)
+		}
+	}, patience(t), 10*time.Millisecond)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	longest, w.longest = w.longest, 0
@@ -164,7 +182,9 @@ func TestEachNodeInTurnIsLostWithItsDisk(t *testing.T) {
 		left = slices.Delete(left, i, i+1)
 		w.awaitMore(t)
 		n.lose(t)
-		t.Logf("without %s (leader: %t), the longest pause was %s", n.id, n == leader, w.awaitMore(t))
+		pause := w.awaitMore(t)
+		t.Logf("without %s (leader: %t), the longest pause was %s", n.id, n == leader, pause)
+		require.Less(t, pause, 5*time.Second, "the longest pause without %s", n.id)
 		n.start(t, n.program)
 		m.awaitWhole(t)
 	}
