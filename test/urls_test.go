@@ -61,10 +61,6 @@ func (n *testNode) serverURL(t *testing.T, jwt string, region mesh.Region) strin
 	return grant.ServerURL
 }
 
-func joinToken(t *testing.T, room string, who mesh.Identity) string {
-	return defaultApplication.sign(t, token.Claims{Identity: who, Grant: token.Grant{RoomJoin: true, Room: room}})
-}
-
 var (
 	anyURL = regexp.MustCompile(`\b(wss?|https?|rtmps?|srt)://[^" ]+`)
 	// ownURLs are the fields by which a client measures nodes, or chooses among them by itself.
@@ -101,7 +97,7 @@ func TestEveryURLOutlivesItsNode(t *testing.T) {
 			texts[name] = string(text)
 		}
 
-		jwt := joinToken(t, "r", "carol")
+		jwt := app.tokenFor(t, "r", "carol")
 		ask(jwt, http.MethodPost, "/v1/edge", "", "server_url")
 		ask(jwt, http.MethodGet, "/v1/edges", "", "edges")
 		ask(jwt, http.MethodGet, "/settings/regions", "", "regions")
@@ -187,7 +183,7 @@ func TestSharedURLLeadsToTheEdge(t *testing.T) {
 		m := startSharedMesh(t, func(*node.Config) {}, "us-east", "eu-west", "ap-south", "us-east", "sa-east")
 		us, eu, ap, us2, sa := m.nodes[0], m.nodes[1], m.nodes[2], m.nodes[3], m.nodes[4]
 		bob := join(t, us, "r", "bob", personOptions{})
-		jwt := joinToken(t, "r", "alice")
+		jwt := defaultApplication.tokenFor(t, "r", "alice")
 		edge := at(us.serverURL(t, jwt, "eu-west"))
 		require.Equal(t, m.url+"/edge/eu-west", edge.url)
 
@@ -244,7 +240,7 @@ func TestZoneLeadsToTheNearestEdge(t *testing.T) {
 		us, eu := nodes[0], nodes[1]
 		time.Sleep(time.Second)
 		connect := func(host string, who mesh.Identity) {
-			to := us.url + "/rtc?protocol=16&sdk=js&version=2.0.0&access_token=" + joinToken(t, "r", who)
+			to := us.url + "/rtc?protocol=16&sdk=js&version=2.0.0&access_token=" + defaultApplication.tokenFor(t, "r", who)
 			ws, _, err := websocket.Dial(t.Context(), to, &websocket.DialOptions{
 				Host: host, HTTPClient: &http.Client{Transport: &http.Transport{DialContext: client.DialContext}},
 			})
@@ -259,7 +255,8 @@ func TestZoneLeadsToTheNearestEdge(t *testing.T) {
 		require.Equal(t, []int{1, 1}, []int{us.rooms.Attached(), eu.rooms.Attached()}, "by the node's own name")
 
 		port := ":" + portText(eu.cfg.HTTP.Listen)
-		require.Equal(t, "ws://"+testZone+port+"/edge/eu-west", us.serverURL(t, joinToken(t, "r", "c"), "eu-west"))
+		jwt := defaultApplication.tokenFor(t, "r", "c")
+		require.Equal(t, "ws://"+testZone+port+"/edge/eu-west", us.serverURL(t, jwt, "eu-west"))
 		require.Equal(t, "ws://eu-west--ap-south."+testZone+port+"/edge/eu-west",
 			us.serverURL(t, pinnedToken(t, "board", "c", "eu-west,ap-south"), "eu-west"), "a name inside the pin")
 	})
