@@ -76,14 +76,9 @@ func TestEgressStreamsWithTheSDK(t *testing.T) {
 	await("/room closed")
 
 	for _, id := range []string{track.EgressId, room.EgressId} {
-		info, err := egress.StopEgress(t.Context(), &livekit.StopEgressRequest{EgressId: id})
+		_, err := egress.StopEgress(t.Context(), &livekit.StopEgressRequest{EgressId: id})
 		require.NoError(t, err)
-		require.Eventually(t, func() bool {
-			if list, _ := egress.ListEgress(t.Context(), &livekit.ListEgressRequest{EgressId: id}); len(list.GetItems()) > 0 {
-				info = list.Items[0]
-			}
-			return info.EndedAt > 0
-		}, patience(t), 50*time.Millisecond)
+		info := awaitEnd(t, egress, id)
 		require.Equal(t, livekit.EgressStatus_EGRESS_COMPLETE, info.Status, info.Error)
 		require.Equal(t, livekit.StreamInfo_FINISHED, info.StreamResults[0].Status, info.StreamResults[0].Error)
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/livekit/protocol/livekit"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -49,6 +50,18 @@ func fetchHLS(ctx context.Context, client *http.Client, url string) (*http.Respo
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
 	return res, string(body), err
+}
+
+// awaitHLS returns the first answer that is not 503, after which players ask again.
+func awaitHLS(t *testing.T, url string) (res *http.Response, text string) {
+	t.Helper()
+	var err error
+	require.Eventually(t, func() bool {
+		res, text, err = fetchHLS(t.Context(), http.DefaultClient, url)
+		return err != nil || res.StatusCode != http.StatusServiceUnavailable
+	}, patience(t), 50*time.Millisecond, url)
+	require.NoError(t, err)
+	return res, text
 }
 
 var (
@@ -133,22 +146,21 @@ func TestLiveHLSOutlastsItsNode(t *testing.T) {
 			v := &hlsViewer{url: directory + "90p.m3u8", names: map[int]string{}}
 			v.more(t, 2)
 			for name, want := range map[string]string{"live.m3u8": "max-age=10,", "90p.m3u8": "s-maxage=1,", v.names[v.next-1]: "immutable"} {
-				res, _, err := fetchHLS(t.Context(), http.DefaultClient, directory+name)
-				require.NoError(t, err)
+				res, _ := awaitHLS(t, directory+name)
 				require.Contains(t, res.Header.Get("Cache-Control"), want)
 				require.Equal(t, map[string]string{".m3u8": "application/vnd.apple.mpegurl", ".m4s": "video/iso.segment"}[path.Ext(name)], res.Header.Get("Content-Type"))
 				require.Equal(t, "*", res.Header.Get("Access-Control-Allow-Origin"))
 				require.Empty(t, res.Header.Get("Vary")+res.Header.Get("Set-Cookie"))
 			}
-			missing := func(url string) bool {
-				res, _, err := fetchHLS(t.Context(), http.DefaultClient, url)
-				return err == nil && res.StatusCode == http.StatusNotFound && res.Header.Get("Cache-Control") == "no-store"
+			missing := func(res *http.Response) bool {
+				return res.StatusCode == http.StatusNotFound && res.Header.Get("Cache-Control") == "no-store"
 			}
 			for _, url := range []string{
 				directory + "state.json", directory + "90p_x_00001.m4s", directory + "index.m3u8", directory + "..%2F..%2Flive.m3u8",
 				strings.TrimSuffix(directory, "/") + "x/live.m3u8", strings.Replace(v.url, "/default/", "/shop/", 1), strings.Replace(v.url, id, "EG_other", 1),
 			} {
-				require.True(t, missing(url), url)
+				res, _ := awaitHLS(t, url)
+				require.True(t, missing(res), url)
 			}
 			live := ffmpegPlays(t, directory+"180p.m3u8")
 
@@ -156,10 +168,16 @@ func TestLiveHLSOutlastsItsNode(t *testing.T) {
 			v.more(t, 3)
 			join(t, eu, "r", "alice", personOptions{manual: true})
 
-			people, err := eu.directory.Participants(t.Context(), "r")
-			require.NoError(t, err)
-			recorder, first := people[slices.IndexFunc(people, func(p mesh.Participant) bool { return strings.HasPrefix(string(p.Identity), id) })], v.run()
-			n := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return n.cfg.ID == recorder.Node })]
+			var recorders []mesh.Participant
+			require.Eventually(t, func() bool {
+				people, _ := eu.directory.Participants(t.Context(), "r")
+				recorders = slices.DeleteFunc(slices.Clone(people), func(p mesh.Participant) bool {
+					return !strings.HasPrefix(string(p.Identity), id)
+				})
+				return len(recorders) == 1
+			}, patience(t), 50*time.Millisecond)
+			first := v.run()
+			n := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return n.cfg.ID == recorders[0].Node })]
 			if variant == "drain" {
 				status, text := n.ask(t, testAdminToken, http.MethodPost, "/v1/drain", "")
 				require.Less(t, status, 300, text)
@@ -171,40 +189,42 @@ func TestLiveHLSOutlastsItsNode(t *testing.T) {
 			v.more(t, 2)
 
 			egress := repeatingEgress(t, eu.http())
-			_, err = egress.StopEgress(t.Context(), &livekit.StopEgressRequest{EgressId: id})
+			_, err := egress.StopEgress(t.Context(), &livekit.StopEgressRequest{EgressId: id})
 			require.NoError(t, err)
 			v.until(t, func() bool { return strings.HasSuffix(v.text, "#EXT-X-ENDLIST\n") })
 			if !shared {
 				runNode(t, n.cfg) // The recording waits for the segments on its disk.
 			}
-			var info *livekit.EgressInfo
-			require.Eventually(t, func() bool {
-				list, err := egress.ListEgress(t.Context(), &livekit.ListEgressRequest{EgressId: id})
-				if err == nil {
-					info = list.Items[0]
-				}
-				return info.GetEndedAt() > 0
-			}, patience(t), 50*time.Millisecond)
+			info := awaitEnd(t, egress, id)
 			require.Equal(t, livekit.EgressStatus_EGRESS_COMPLETE, info.Status, info.Error)
 			result := info.SegmentResults[0]
 			require.Equal(t, directory+"live.m3u8", result.LivePlaylistLocation)
 			whole, played := ffmpegPlays(t, result.PlaylistLocation)(), live()
 			require.Len(t, whole, int(time.Duration(result.Duration)/(100*time.Millisecond)))
 			require.Equal(t, whole[len(whole)-1], played[len(played)-1], "ffmpeg plays on to the end")
-			_, all, err := fetchHLS(t.Context(), http.DefaultClient, directory+"90p-all.m3u8")
-			require.NoError(t, err)
+			_, all := awaitHLS(t, directory+"90p-all.m3u8")
 			require.Contains(t, all, "90p_"+first+"_00000.m4s", "it begins before the failover")
 
 			backend, err := token.Mint(testKey, testSecret, token.Claims{Grant: token.Grant{RoomRecord: true}}, time.Hour, time.Now())
 			require.NoError(t, err)
-			status, text := eu.ask(t, backend, http.MethodGet, "/v1/recordings", "")
-			require.Contains(t, text, result.PlaylistLocation, status)
-			require.Eventually(t, func() bool {
-				status, text = eu.ask(t, backend, http.MethodDelete, "/v1/recordings/"+id, "")
-				return status != http.StatusServiceUnavailable
+			require.EventuallyWithT(t, func(c *assert.CollectT) {
+				status, text := eu.ask(t, backend, http.MethodGet, "/v1/recordings", "")
+				require.Contains(c, text, result.PlaylistLocation, status)
 			}, patience(t), 50*time.Millisecond)
-			require.Equal(t, http.StatusNoContent, status, text)
-			require.Eventually(t, func() bool { return missing(v.url) && missing(directory+v.names[v.next-1]) }, patience(t), 50*time.Millisecond)
+			// 404 is also the answer while its node is silent, and after a 503 that has had its effect.
+			var deleted, unsure bool
+			require.EventuallyWithT(t, func(c *assert.CollectT) {
+				if !deleted {
+					status, text, repeated := eu.askRepeating(t, backend, http.MethodDelete, "/v1/recordings/"+id, "")
+					deleted, unsure = status == http.StatusNoContent, unsure || repeated
+					require.True(c, deleted || unsure && status == http.StatusNotFound, "%d %s", status, text)
+				}
+				for _, url := range []string{v.url, directory + v.names[v.next-1]} {
+					res, _, err := fetchHLS(t.Context(), http.DefaultClient, url)
+					require.NoError(c, err)
+					require.True(c, missing(res), url)
+				}
+			}, patience(t), 50*time.Millisecond)
 			left, _ := filepath.Glob(filepath.Join(folder, ".hls", "*"))
 			require.Empty(t, left)
 		})

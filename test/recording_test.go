@@ -32,8 +32,11 @@ func consent(t *testing.T, n *testNode, room, name, answer string) {
 	t.Helper()
 	jwt, err := token.Mint(testKey, testSecret, token.Claims{Identity: mesh.Identity(name), Grant: token.Grant{RoomJoin: true, Room: room}}, time.Hour, time.Now())
 	require.NoError(t, err)
-	status, _ := n.ask(t, jwt, http.MethodPut, "/v1/recordings/consent", `{"consent":`+answer+`}`)
-	require.Equal(t, http.StatusNoContent, status)
+	status, text, repeated := n.askRepeating(t, jwt, http.MethodPut, "/v1/recordings/consent", `{"consent":`+answer+`}`)
+	if repeated && answer == "false" && (status == http.StatusNotFound || status == http.StatusForbidden) {
+		return // An earlier attempt has removed the participant.
+	}
+	require.Equal(t, http.StatusNoContent, status, text)
 }
 
 // noticeOf returns what a participant's record says that it was told.
@@ -69,13 +72,6 @@ func TestRecordingWithConsent(t *testing.T) {
 	}, "us-east", "eu-west")
 	us, eu := nodes[0], nodes[1]
 	egress := repeatingEgress(t, eu.http())
-	current := func() *livekit.EgressInfo {
-		list, _ := egress.ListEgress(t.Context(), &livekit.ListEgressRequest{RoomName: "r"})
-		if len(list.GetItems()) == 0 {
-			return nil
-		}
-		return list.Items[0]
-	}
 	recorded := func() (who []string) {
 		names, _ := filepath.Glob(filepath.Join(folder, "EG_*", "*", timeline.FileName))
 		for _, name := range names {
@@ -103,7 +99,14 @@ func TestRecordingWithConsent(t *testing.T) {
 	require.Eventually(t, func() bool {
 		return bob.IsRecording() && noticeOf(t.Context(), us, "r", "bob") == "required" && noticeOf(t.Context(), us, "r", "carol") == "required"
 	}, patience(t), 50*time.Millisecond)
-	require.Nil(t, bob.GetParticipantByIdentity(current().GetEgressId()), "the recorder is hidden")
+	var id string
+	require.Eventually(t, func() bool {
+		if list, _ := egress.ListEgress(t.Context(), &livekit.ListEgressRequest{RoomName: "r"}); len(list.GetItems()) > 0 {
+			id = list.Items[0].EgressId
+		}
+		return id != ""
+	}, patience(t), 50*time.Millisecond)
+	require.Nil(t, bob.GetParticipantByIdentity(id), "the recorder is hidden")
 	consent(t, eu, "r", "bob", "true")
 	consent(t, us, "r", "carol", "false")
 	select {
@@ -117,12 +120,12 @@ func TestRecordingWithConsent(t *testing.T) {
 		return people == 2 && slices.Equal(roles, []string{"", "", "recorder"})
 	}, patience(t), 50*time.Millisecond, "the console counts two people")
 
-	_, err = egress.StopEgress(t.Context(), &livekit.StopEgressRequest{EgressId: current().GetEgressId()})
+	_, err = egress.StopEgress(t.Context(), &livekit.StopEgressRequest{EgressId: id})
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
-		return !alice.IsRecording() && !bob.IsRecording() && noticeOf(t.Context(), us, "r", "bob") == "" && current().GetEndedAt() > 0
+		return !alice.IsRecording() && !bob.IsRecording() && noticeOf(t.Context(), us, "r", "bob") == ""
 	}, patience(t), 50*time.Millisecond)
-	info := current()
+	info := awaitEnd(t, egress, id)
 	require.Equal(t, livekit.EgressStatus_EGRESS_COMPLETE, info.Status, info.Error)
 	require.Equal(t, filepath.Join(folder, "r.ogg"), info.FileResults[0].Location)
 	require.FileExists(t, info.FileResults[0].Location)
@@ -197,22 +200,21 @@ func TestTrackEgressFromItsWebhookToErasure(t *testing.T) {
 
 	backend, err := token.Mint(testKey, testSecret, token.Claims{Grant: token.Grant{RoomRecord: true, RoomAdmin: true, RoomCreate: true, RoomList: true}}, time.Hour, time.Now())
 	require.NoError(t, err)
-	send := func(method, url string) (int, []byte) {
-		req, err := http.NewRequestWithContext(t.Context(), method, url, nil)
-		require.NoError(t, err)
-		req.Header.Set("Authorization", "Bearer "+backend)
-		res, err := http.DefaultClient.Do(req)
-		require.NoError(t, err)
-		body, err := io.ReadAll(res.Body)
-		require.NoError(t, errors.Join(err, res.Body.Close()))
-		return res.StatusCode, body
+	holder, other := us, eu
+	if strings.HasPrefix(info.FileResults[0].Location, eu.http()+"/") { // us-east has not answered the start in time
+		holder, other = eu, us
 	}
-	link, ok := strings.CutPrefix(info.FileResults[0].Location, us.http())
+	link, ok := strings.CutPrefix(info.FileResults[0].Location, holder.http())
 	require.True(t, ok, info.FileResults[0].Location)
-	want, err := os.ReadFile(stored("recordings/alice.webm")[0])
+	want, err := os.ReadFile(filepath.Join(holder.cfg.DataDir, "recordings", "alice.webm"))
 	require.NoError(t, err)
-	_, got := send(http.MethodGet, eu.http()+link)
-	require.Equal(t, want, got)
+	var got string
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		var status int
+		status, got = other.ask(t, backend, http.MethodGet, link, "")
+		require.Equal(c, http.StatusOK, status, got)
+	}, patience(t), 50*time.Millisecond)
+	require.Equal(t, want, []byte(got))
 	const mirrored = "recordings/.mirrors/EG_*/alice.webm"
 	require.Eventually(t, func() bool {
 		alone := us.status(t).UnmirroredRecordings.Count + eu.status(t).UnmirroredRecordings.Count
@@ -220,12 +222,16 @@ func TestTrackEgressFromItsWebhookToErasure(t *testing.T) {
 	}, patience(t), 50*time.Millisecond)
 
 	require.EventuallyWithT(t, func(c *assert.CollectT) { // the event may not count as delivered yet
-		status, receipt := send(http.MethodDelete, eu.http()+"/v1/users/alice")
-		require.Equal(c, http.StatusOK, status, "%s", receipt)
-		require.Contains(c, string(receipt), `"recordings":[],"webhook_events_waiting":0`)
+		status, receipt := eu.ask(t, backend, http.MethodDelete, "/v1/users/alice", "")
+		require.Equal(c, http.StatusOK, status, receipt)
+		require.Contains(c, receipt, `"recordings":[],"webhook_events_waiting":0`)
 	}, patience(t), 50*time.Millisecond)
 	require.Empty(t, append(stored(mirrored), stored("recorder/mirrors/*")...))
 	require.Empty(t, append(stored("recordings/*.webm"), stored("recorder/list/*")...))
-	_, list := send(http.MethodGet, eu.http()+"/v1/recordings")
-	require.JSONEq(t, `{"recordings":[]}`, string(list))
+	var list string
+	require.Eventually(t, func() bool { // until both nodes answer
+		_, list, _ = eu.askRepeating(t, backend, http.MethodGet, "/v1/recordings", "")
+		return !strings.Contains(list, `"missing"`)
+	}, patience(t), 50*time.Millisecond)
+	require.JSONEq(t, `{"recordings":[]}`, list)
 }
