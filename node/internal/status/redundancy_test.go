@@ -63,3 +63,14 @@ func TestWhatTheLossOfEachNodeCosts(t *testing.T) {
 		require.Equal(t, c.want, got, name)
 	}
 }
+
+func TestOnlyCopiesOfRecordingsMakeASinglePointOfFailure(t *testing.T) {
+	having := func(n int) *api.NodeView { return &api.NodeView{UnmirroredRecordings: api.RecordingCount{Count: n}} }
+	got := withOnlyCopies([]api.NodeDuties{{Node: "a", Quorum: true, Holds: "a vote"}}, []api.NodeAnswer{
+		{Node: "a", View: having(1)}, {Node: "b", View: having(2)}, {Node: "mirrored", View: having(0)}, {Node: "silent"},
+	})
+	require.Equal(t, []api.NodeDuties{
+		{Node: "a", Quorum: true, Holds: "a vote, and the only copy of 1 of the recordings"},
+		{Node: "b", Holds: "the only copy of 2 of the recordings"},
+	}, got)
+}
