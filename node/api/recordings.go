@@ -174,7 +174,10 @@ func (a *API) ownRecording(c *participantCall) (string, error) {
 		return "", err
 	}
 	id := c.PathValue("id")
-	if r, err := c.recordings.Find(c.Context(), id); err != nil || c.room != "" && r.Request.Room != c.room {
+	switch r, err := c.recordings.Find(c.Context(), id); {
+	case errors.Is(err, recording.ErrUnavailable):
+		return "", err
+	case err != nil || c.room != "" && r.Request.Room != c.room:
 		return "", twirpError("not_found", "the room has no such recording")
 	}
 	return id, nil

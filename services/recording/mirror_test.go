@@ -3,6 +3,7 @@ package recording
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -192,6 +193,21 @@ func TestDeletionReachesTheNodeThatWasAway(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDeletionDoesNotTakeSilenceForAbsence(t *testing.T) {
+	withFiles(t, "abcde", func(t *testing.T, m *testMesh, r Recording, _ string) {
+		m.restartAfter(remembered + time.Hour)
+		nodes := m.running()
+		asked := nodes[slices.IndexFunc(nodes, func(n *node) bool { return !n.knows(r.ID) })]
+		require.ErrorIs(t, asked.Delete(t.Context(), "EG_other"), ErrNotFound)
+		for _, n := range nodes {
+			if n.knows(r.ID) {
+				asked.peer.Cut(n.peer)
+			}
+		}
+		require.ErrorIs(t, asked.Delete(t.Context(), r.ID), ErrUnavailable)
+	})
 }
 
 func TestRetentionGoesOnAtTheMirror(t *testing.T) {

@@ -35,8 +35,28 @@ func (in Scope) List(ctx context.Context, q Query) []Recording {
 	return in.s.List(ctx, q)
 }
 
-// Find returns a recording. Errors: ErrNotFound.
+// Find returns a recording. Errors: ErrNotFound, and ErrUnavailable if the nodes that know it may be out of reach.
 func (in Scope) Find(ctx context.Context, id string) (Recording, error) {
+	r, err := in.findListed(ctx, id)
+	if err == nil || id == "" {
+		return r, err
+	}
+	if !in.s.cluster.Quorum() {
+		return r, in.s.noQuorum()
+	}
+	results := in.s.methods.list.CallAll(ctx, in.s.cluster.MemberIDs(), &Query{Project: in.project, ID: id})
+	if found, _ := merge(results); len(found) > 0 {
+		return found[0], nil
+	}
+	for _, result := range results {
+		if result.Err != nil {
+			return r, fail(ErrUnavailable, "node %s does not answer, and may have egress %.80q: try again", result.Node, id)
+		}
+	}
+	return r, err
+}
+
+func (in Scope) findListed(ctx context.Context, id string) (Recording, error) {
 	if id != "" {
 		if found := in.List(ctx, Query{ID: id}); len(found) > 0 {
 			return found[0], nil
@@ -69,7 +89,7 @@ func (in Scope) UpdateStreams(ctx context.Context, id string, add []compose.Outp
 
 // Delete removes a recording that has ended, with its files in the operator's storage. Those in a request's bucket stay. Errors: those of Stop.
 func (in Scope) Delete(ctx context.Context, id string) error {
-	r, err := in.findForChange(ctx, id)
+	r, err := in.Find(ctx, id)
 	if err == nil {
 		_, err = askKeepers(ctx, in.s, &r, func(node mesh.NodeID) (Recording, error) {
 			return act(ctx, in.s.methods.delete, node, &target{id})
@@ -109,26 +129,18 @@ func (in Scope) Policy(room mesh.RoomName) mesh.ConsentPolicy { return in.s.Poli
 // CanCompose is Service.CanCompose.
 func (in Scope) CanCompose() error { return in.s.CanCompose() }
 
-// findNear is Find, without asking other nodes about a recording that this one knows.
+// findNear is findListed, without asking other nodes about a recording that this one knows.
 func (in Scope) findNear(ctx context.Context, id string) (Recording, error) {
 	if known := in.s.listKnown(&Query{Project: in.project, ID: id}); id != "" && len(known) > 0 {
 		return known[0], nil
 	}
-	return in.Find(ctx, id)
+	return in.findListed(ctx, id)
 }
 
 func askItsNode[Q any](ctx context.Context, in Scope, m *cluster.Method[Q, outcome], id string, q *Q) (Recording, error) {
-	r, err := in.findForChange(ctx, id)
+	r, err := in.Find(ctx, id)
 	if err != nil {
 		return r, err
 	}
 	return act(ctx, m, r.Node, q)
-}
-
-func (in Scope) findForChange(ctx context.Context, id string) (Recording, error) {
-	r, err := in.Find(ctx, id)
-	if err != nil && !in.s.cluster.Quorum() { // The nodes that know it may be out of reach.
-		return r, in.s.noQuorum()
-	}
-	return r, err
 }
