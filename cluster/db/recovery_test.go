@@ -116,7 +116,7 @@ func TestSecondOfTwoNodesHasACopy(t *testing.T) {
 				want := Status{"a", []mesh.NodeID{"a"}, []mesh.NodeID{"a", "b"}, nil, true}
 				require.Equal(t, want, m.node("b").dbs[0].Status())
 				require.True(t, m.node("a").has("first"))
-				old, log := m.node("a").copyDisk(), filepath.Join(m.node("a").dir, logDir, "raft.db")
+				old, log := testbubble.CopyDir(t, m.node("a").dir), filepath.Join(m.node("a").dir, logDir, "raft.db")
 				require.NoError(t, os.Link(log, log+".kept"))
 				m.node("b").must(op{Put: "first", Value: "2"})
 				time.Sleep(time.Second)

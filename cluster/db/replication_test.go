@@ -159,7 +159,7 @@ func underFaults(t *testing.T, random *rand.Rand) {
 			default:
 				victim.kill()
 				dir := []string{victim.dir, t.TempDir(), old[victim.id]}[fault-2]
-				if old[victim.id] = victim.copyDisk(); dir == "" {
+				if old[victim.id] = testbubble.CopyDir(t, victim.dir); dir == "" {
 					dir = victim.dir
 				}
 				time.Sleep(pause)
@@ -178,12 +178,6 @@ func underFaults(t *testing.T, random *rand.Rand) {
 		require.NotEmpty(t, latest)
 		require.True(t, strings.HasPrefix(m.leader().must(op{Get: "list"}), latest))
 	})
-}
-
-func (n *testNode) copyDisk() string {
-	dir := n.mesh.t.TempDir()
-	require.NoError(n.mesh.t, os.CopyFS(dir, os.DirFS(n.dir)))
-	return dir
 }
 
 // has reports whether a text is anywhere on the node's disk.

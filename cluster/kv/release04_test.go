@@ -13,6 +13,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/test/support/kvtest"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 // What release 0.4 stores.
@@ -75,7 +76,7 @@ func TestFilesOf04(t *testing.T) {
 		} {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		}
-		backup, g := backUp(t, dir), newGroup()
+		backup, g := testbubble.CopyDir(t, dir), newGroup()
 		joined(t, g, dir)
 		n := joined(t, g, "")
 		require.Equal(t, "three", n.Get("project/shop").Data)

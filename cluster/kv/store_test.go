@@ -18,6 +18,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/test/support/kvtest"
+	"github.com/meridian-sfu/meridian/test/support/testbubble"
 )
 
 func set(t *testing.T, n *kvtest.Node, key, data string) {
@@ -176,20 +177,12 @@ func fill(t *testing.T, n *kvtest.Node) {
 	set(t, n, "calls/database", "not kept")
 }
 
-func backUp(t *testing.T, dir string) string {
-	t.Helper()
-	synctest.Wait()
-	backup := t.TempDir()
-	require.NoError(t, os.CopyFS(backup, os.DirFS(dir)))
-	return backup
-}
-
 func TestCopyFillsANewGroupAndBringsNothingBack(t *testing.T) {
 	inBothFormats(t, func(t *testing.T, newGroup func() *kvtest.Group) {
 		old, dir := newGroup(), t.TempDir()
 		n := joined(t, old, dir)
 		fill(t, n)
-		first, second, third := backUp(t, dir), backUp(t, dir), backUp(t, dir)
+		first, second, third := testbubble.CopyDir(t, dir), testbubble.CopyDir(t, dir), testbubble.CopyDir(t, dir)
 
 		set(t, n, "ingress/IN_1", "")
 		require.NoError(t, n.Put(t.Context(), kv.Record{Key: "project/shop", Version: 4, Data: "four"}))
@@ -219,13 +212,13 @@ func TestInterruptedImportGoesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		fill(t, joined(t, kvtest.NewGroup(), dir))
-		g, restored := kvtest.NewGroup(), backUp(t, dir)
+		g, restored := kvtest.NewGroup(), testbubble.CopyDir(t, dir)
 		other := joined(t, g, "")
 		set(t, other, "ingress/IN_3", ingress("IN_3", "three"))
 		g.Refuse(kvtest.ErrNoQuorum)
 		first := kvtest.Start(t, restored).Join(g)
 		synctest.Wait()
-		restarted := backUp(t, restored)
+		restarted := testbubble.CopyDir(t, restored)
 		first.Cut()
 		g.Refuse(nil)
 		joined(t, g, restarted)

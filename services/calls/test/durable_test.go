@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
@@ -25,18 +24,10 @@ import (
 	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
-// copyDisk returns a copy of a node's directory as it is now.
-func (n *node) copyDisk() string {
-	synctest.Wait()
-	dir := n.cluster.t.TempDir()
-	require.NoError(n.cluster.t, os.CopyFS(dir, os.DirFS(n.dir)))
-	return dir
-}
-
 // crash kills nodes at one moment. Nothing that they write while they stop stays.
 func crash(nodes ...*node) {
 	for _, n := range nodes {
-		n.dir = n.copyDisk()
+		n.dir = testbubble.CopyDir(n.cluster.t, n.dir)
 		for _, o := range n.cluster.all() {
 			n.process.Cut(o.process)
 		}
@@ -137,7 +128,7 @@ func TestStaleCopyOfTheDatabaseIsRefused(t *testing.T) {
 			testbubble.Run(t, func(t *testing.T) {
 				m := newCluster(t)
 				time.Sleep(5 * time.Second)
-				stale := m.a.copyDisk()
+				stale := testbubble.CopyDir(t, m.a.dir)
 				write(m)
 				time.Sleep(2 * time.Second)
 				crash(m.a)
@@ -327,7 +318,7 @@ func TestStaleLogChangesNoCall(t *testing.T) {
 		m := newCluster(t)
 		phone := m.c.as("bob").connect("phone")
 		over, running := m.b.as("eve").call("bob"), m.b.as("alice").call("first")
-		stale := m.b.copyDisk()
+		stale := testbubble.CopyDir(t, m.b.dir)
 		m.c.as("bob").act(over.ID, "decline")
 		phone.next("ring")
 		phone.next("ended")
@@ -516,7 +507,7 @@ func TestRestoredDatabaseReplacesWhatNodesRemember(t *testing.T) {
 		m := newCluster(t)
 		m.c.as("carol").block("bob")
 		m.c.as("carol").connect("phone")
-		backup := sqldb.Config{File: filepath.Join(m.a.copyDisk(), "calls.db")}
+		backup := sqldb.Config{File: filepath.Join(testbubble.CopyDir(t, m.a.dir), "calls.db")}
 		for _, foundsAlone := range []bool{false, true} {
 			m.c.as("carol").block("eve")
 			m.c.as("carol").block("eve", "mal")

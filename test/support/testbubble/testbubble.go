@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -65,6 +66,17 @@ func addNetwork(t *testing.T) {
 		networks.Delete(t)
 		networks.Delete(n.subnet)
 	})
+}
+
+// CopyDir returns a temporary copy of a directory, made when the bubble's other goroutines are idle.
+func CopyDir(t testing.TB, dir string) string {
+	t.Helper()
+	synctest.Wait()
+	to := t.TempDir()
+	if err := os.CopyFS(to, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	return to
 }
 
 // Inside reports whether t is that of a function that Run has called.
