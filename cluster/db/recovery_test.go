@@ -40,6 +40,23 @@ func (n *testNode) aside(why string) []string {
 	return files
 }
 
+// snapshotDisk returns a function that rolls the node's folder back to now, and returns it. As with a snapshot of the
+// whole disk, the log keeps its inode, so the node cannot tell.
+func (n *testNode) snapshotDisk() (rollBack func() string) {
+	t, log := n.mesh.t, filepath.Join(n.dir, logDir, "raft.db")
+	old, inode := testbubble.CopyDir(t, n.dir), filepath.Join(t.TempDir(), "log")
+	require.NoError(t, os.Link(log, inode))
+	return func() string {
+		require.NoError(t, os.RemoveAll(n.dir))
+		require.NoError(t, os.CopyFS(n.dir, os.DirFS(old)))
+		data, err := os.ReadFile(log)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(inode, data, 0o600))
+		require.NoError(t, os.Rename(inode, log))
+		return n.dir
+	}
+}
+
 // restored returns a new folder with the rows of a dump.
 func restored(t *testing.T, dump string) string {
 	dir := t.TempDir()
@@ -97,18 +114,7 @@ func TestEmptyAndLaggingVotersElectNobody(t *testing.T) {
 
 func TestSecondOfTwoNodesHasACopy(t *testing.T) {
 	testneed.SlowWithRace(t)
-	for name, disk := range map[string]func(n *testNode, old string) string{
-		"empty": func(n *testNode, _ string) string { return n.mesh.t.TempDir() },
-		"older": func(n *testNode, old string) string { // as after a snapshot of the whole disk, with the same inodes
-			require.NoError(n.mesh.t, filepath.Walk(old, func(path string, info os.FileInfo, err error) error {
-				if data, _ := os.ReadFile(path); err == nil && !info.IsDir() {
-					err = os.WriteFile(filepath.Join(n.dir, path[len(old):]), data, 0o600)
-				}
-				return err
-			}))
-			return n.dir
-		},
-	} {
+	for name, empty := range map[string]bool{"empty": true, "older": false} {
 		t.Run(name, func(t *testing.T) {
 			testbubble.Run(t, func(t *testing.T) {
 				m := placedMesh(t, "a", "b")
@@ -116,13 +122,15 @@ func TestSecondOfTwoNodesHasACopy(t *testing.T) {
 				want := Status{"a", []mesh.NodeID{"a"}, []mesh.NodeID{"a", "b"}, nil, true}
 				require.Equal(t, want, m.node("b").dbs[0].Status())
 				require.True(t, m.node("a").has("first"))
-				old, log := testbubble.CopyDir(t, m.node("a").dir), filepath.Join(m.node("a").dir, logDir, "raft.db")
-				require.NoError(t, os.Link(log, log+".kept"))
+				rollBack := m.node("a").snapshotDisk()
 				m.node("b").must(op{Put: "first", Value: "2"})
 				time.Sleep(time.Second)
 				m.node("a").kill()
-				require.NoError(t, os.Rename(log+".kept", log))
-				m.start("a", disk(m.node("a"), old))
+				if empty {
+					m.start("a", t.TempDir())
+				} else {
+					m.start("a", rollBack())
+				}
 				for began := time.Now(); time.Since(began) < 10*time.Second; time.Sleep(100 * time.Millisecond) {
 					got, _ := m.node("a").do(op{Get: "first"})
 					require.NotEqual(t, "1", got)
@@ -131,6 +139,75 @@ func TestSecondOfTwoNodesHasACopy(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestVoterWhoseDiskIsRolledBackCatchesUp(t *testing.T) {
+	testneed.SlowWithRace(t)
+	for name, c := range map[string]struct{ leads, trimmed bool }{
+		"follower": {false, false}, "follower, log trimmed": {false, true},
+		"leader": {true, false}, "leader, log trimmed": {true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testbubble.Run(t, func(t *testing.T) {
+				m := placedMesh(t, "a", "b", "c")
+				m.awaitCopies("a", "b", "c")
+				victim := m.leader()
+				if !c.leads {
+					victim = m.others(victim)[0]
+				}
+				rollBack := victim.snapshotDisk()
+				victim.must(op{Append: "forgotten"})
+				m.awaitCopies("a", "b", "c")
+				if c.trimmed {
+					time.Sleep(10 * time.Second)
+				}
+				victim.kill()
+				back := m.start(victim.id, rollBack())
+				require.Equal(t, "<forgotten><back>", back.must(op{Append: "back"}))
+				m.awaitCopies("a", "b", "c")
+				m.others(back)[0].kill() // The majority needs its vote.
+				require.Equal(t, "<forgotten><back><needed>", back.must(op{Append: "needed"}))
+			})
+		})
+	}
+}
+
+// The former leader has an entry that was never committed, and voters that have changed since.
+func TestReplacedVoterReturnsAfterAWeek(t *testing.T) {
+	testneed.SlowWithRace(t)
+	testbubble.Run(t, func(t *testing.T) {
+		m := placedMesh(t, "a", "b", "c", "d")
+		m.awaitCopies("a", "b", "c")
+		away := m.leader()
+		require.EqualValues(t, "a", away.id)
+		rest, engine := m.others(away), away.dbs[0].Opened()
+		for _, n := range rest {
+			away.process.Cut(n.process)
+		}
+		_, err := (&op{Append: "refused"}).run(t.Context(), engine)
+		require.Error(t, err)
+		away.kill()
+		m.net.Switch.Heal()
+		m.net.Unlist("a")
+		m.awaitCopies("b", "c", "d")
+		m.node("b").must(op{Append: "meanwhile"})
+		time.Sleep(10 * time.Second) // The log is trimmed.
+		for _, n := range rest {     // Running nodes would make the week expensive.
+			n.kill()
+		}
+		m.net.Unlist("d") // Its seat becomes free.
+		time.Sleep(7 * 24 * time.Hour)
+
+		back := m.start("a", away.dir)
+		m.start("b", m.node("b").dir) // These two were a majority when a left.
+		time.Sleep(10 * time.Second)
+		_, err = back.do(op{Get: "list"})
+		require.Error(t, err)
+		m.start("c", m.node("c").dir)
+		m.awaitCopies("a", "b", "c")
+		m.node("b").kill() // The majority needs its vote.
+		require.Equal(t, "<meanwhile><back>", back.must(op{Append: "back"}))
+	})
 }
 
 func TestLostDatabaseIsReplacedOnlyByAnOperator(t *testing.T) {

@@ -134,6 +134,16 @@ func underFaults(t *testing.T, random *rand.Rand) {
 				}
 			})
 		}
+		acknowledged := func() int {
+			mu.Lock()
+			defer mu.Unlock()
+			return len(latest)
+		}
+		stop := func() {
+			done.Store(true)
+			writers.Wait()
+		}
+		defer stop()
 		old := map[mesh.NodeID]string{}
 		for range 5 {
 			victim := m.leader()
@@ -170,12 +180,12 @@ func underFaults(t *testing.T, random *rand.Rand) {
 				c := m.node(victim.id).dbs[0].local.Load()
 				return c != nil && c.replica.Standing().Complete
 			})
+			before := acknowledged()
+			m.eventually("a further write is acknowledged", func() bool { return acknowledged() > before })
 		}
-		done.Store(true)
-		writers.Wait()
+		stop()
 		time.Sleep(5 * time.Second)
 		m.awaitCopies(ids...)
-		require.NotEmpty(t, latest)
 		require.True(t, strings.HasPrefix(m.leader().must(op{Get: "list"}), latest))
 	})
 }
