@@ -62,10 +62,11 @@ func TestBacklogsOfANodeAreBounded(t *testing.T) {
 
 	quick, w := s.newOutChannel(true), &stuckWriter{}
 	quick.opened(w)
+	most := 0
 	for i := range 20 << 20 / maxMessageBytes {
 		for _, c := range readers {
 			_ = c.send(fresh())
-			require.Less(t, s.backlogs.bytes, maxBacklogs+1<<20)
+			most = max(most, s.backlogs.bytes)
 		}
 		require.NoError(t, quick.send(fresh()))
 		if i%50 == 0 {
@@ -73,6 +74,7 @@ func TestBacklogsOfANodeAreBounded(t *testing.T) {
 			quick.flush()
 		}
 	}
+	require.InDelta(t, maxBacklogs, most, 1<<20)
 	for _, c := range append(readers, quick) {
 		c.close()
 	}

@@ -69,6 +69,10 @@ var _ = stateLimits(
 		"services/recording", "TestLiveOutputGoesToANodeWithRoom", ""),
 	shownBy(configPage, "How many ended recordings a node composes at once",
 		"services/recording", "TestProjectsTakeTurnsAtTheComposers", ""),
+	shownBy("apps/recording.md", "shows up to 25 tiles",
+		"services/recording/compose/scene", "TestCrowdShowsAndSoundsTheLatestSpeakers", "MaxGridTiles = 25"),
+	shownBy("apps/recording.md", "mixes 32 audio tracks",
+		"services/recording/compose/scene", "TestCrowdShowsAndSoundsTheLatestSpeakers", "MaxSounds = 32"),
 
 	shownBy(sessionsPage, "A report has at most 12 hours", reports, "TestLongLivedRoom", "maxSpan = 12 * time.Hour"),
 	shownBy(sessionsPage, "200 sessions", reports, "TestLargeRoom", "maxSessions = 200"),
@@ -87,4 +91,16 @@ var _ = stateLimits(
 
 	shownBy("planning/reliability.md", "open rooms | 200,000 | 100,000",
 		"cluster/raft", "TestNoProjectTakesTheWholeTable", "{200_000, 175_000, 100_000},"),
+	shownBy("planning/reliability.md", "all their metadata | 320 MiB | 64 MiB", // in rooms of 2,108 bytes
+		"cluster/raft", "TestNoProjectTakesTheWholeTable", "{159_176, 139_279, 31_835},"),
+	shownBy("apps/whip.md", "1,000 sessions that are still connecting",
+		"sfu/whip", "TestConnectingSessionsOfANodeAreBounded", "maxConnecting = 1000"),
+	shownBy("apps/whip.md", "100 from one address",
+		"sfu/whip", "TestConnectingSessionsAreBounded", "maxConnectingPerClient = 100"),
+	shownBy("apps/server-api.md", "The mesh keeps a million",
+		"tenant/revocation", "TestMeshKeepsMaxRevocations", "Max = 1_000_000"),
+	shownBy(clientsPage, "While 512 MiB wait on its node",
+		"sfu", "TestBacklogsOfANodeAreBounded", "maxBacklogs = 512 << 20"),
+	shownBy("operations/projects.md", "20 requests or one change per second",
+		"node/api", "TestAdministratorsAreLimitedByProject", "adminReadsPerSecond = 20"),
 )

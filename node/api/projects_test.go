@@ -350,6 +350,12 @@ func TestAdministratorsAreLimitedByProject(t *testing.T) {
 		p.made(adminToken, "POST /v1/projects/shop/keys")
 		time.Sleep(time.Second)
 		p.made(shopToken, "POST /v1/projects/shop/keys")
+		p.want(http.StatusTooManyRequests, shopToken, "GET /v1/projects/shop")
+		time.Sleep(time.Second)
+		for range adminReadsPerSecond {
+			p.want(http.StatusOK, shopToken, "GET /v1/projects/shop")
+		}
+		require.Contains(t, p.want(http.StatusTooManyRequests, shopToken, "GET /v1/projects/shop"), "too many requests")
 	})
 }
 

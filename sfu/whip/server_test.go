@@ -3,6 +3,7 @@ package whip
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -22,13 +23,14 @@ import (
 // fakeGuest is a guest, and its participant, whose token is its identity.
 type fakeGuest struct {
 	identity mesh.Identity
+	addr     netip.Addr
 	client   Client
 	offers   []string
 	heard    []string // candidates
 }
 
 func (g *fakeGuest) Who() (mesh.RoomName, mesh.Identity, netip.Addr) {
-	return "stage", g.identity, netip.MustParseAddr("2001:db8::1")
+	return "stage", g.identity, g.addr
 }
 func (g *fakeGuest) Elsewhere(context.Context) http.Handler { return nil }
 func (*fakeGuest) ID() mesh.ParticipantID                   { return "PA_fake" }
@@ -71,7 +73,7 @@ func newFixture() *fixture {
 				return nil, &Refusal{http.StatusUnauthorized, "unauthorized", "no token", ""}
 			}
 			if f.guests[who] == nil {
-				f.guests[who] = &fakeGuest{identity: mesh.Identity(who)}
+				f.guests[who] = &fakeGuest{identity: mesh.Identity(who), addr: netip.MustParseAddr("2001:db8::1")}
 			}
 			return f.guests[who], nil
 		},
@@ -231,6 +233,27 @@ func TestConnectingSessionsAreBounded(t *testing.T) {
 		synctest.Wait()
 		require.Len(t, f.sessions, 1, "the one that connected")
 		require.Empty(t, f.perClient)
+	})
+}
+
+func TestConnectingSessionsOfANodeAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture()
+		offer := func(i int) *httptest.ResponseRecorder {
+			who := fmt.Sprint("client", i)
+			f.guests[who] = &fakeGuest{identity: mesh.Identity(who), addr: netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})}
+			return f.do("POST", "/whip/v1", who, typeSDP, offerOfTest)
+		}
+		for i := range maxConnecting {
+			require.Equal(t, http.StatusCreated, offer(i).Code)
+		}
+		w := offer(maxConnecting)
+		require.Equal(t, http.StatusServiceUnavailable, w.Code)
+		require.Contains(t, w.Body.String(), "too many sessions are still connecting")
+		f.guests["client0"].client.Connected()
+		require.Equal(t, http.StatusCreated, offer(maxConnecting).Code, "after one has connected")
+		time.Sleep(connectTimeout + time.Second)
+		require.Equal(t, http.StatusCreated, offer(maxConnecting+1).Code, "after the others have ended")
 	})
 }
 

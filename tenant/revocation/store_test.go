@@ -19,6 +19,7 @@ import (
 	"github.com/meridian-sfu/meridian/test/support/clustertest"
 	"github.com/meridian-sfu/meridian/test/support/kvtest"
 	"github.com/meridian-sfu/meridian/test/support/testbubble"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // stores are the nodes of a test.
@@ -226,5 +227,22 @@ func TestOneProjectCannotTakeAllPlaces(t *testing.T) {
 			require.NoError(c.t, a.Revoke(c.t.Context(), room, "further", now))
 			require.True(c.t, a.Revoked(room, "further", time.Time{}))
 		}
+	})
+}
+
+func TestMeshKeepsMaxRevocations(t *testing.T) {
+	testneed.WithoutRace(t)
+	withCluster(t, func(c *stores) {
+		a, now := c.start("a"), time.Now()
+		list := make([]record, Max-1)
+		for i := range list {
+			list[i].before = now.Unix()
+			binary.BigEndian.PutUint32(list[i].key[:], uint32(i))
+		}
+		require.NoError(c.t, a.commit(c.t.Context(), list))
+		require.NoError(c.t, a.Revoke(c.t.Context(), "r", "last", now))
+		require.ErrorIs(c.t, a.Revoke(c.t.Context(), "r", "further", now), ErrFull)
+		require.True(c.t, a.Revoked("r", "last", time.Time{}))
+		require.Equal(c.t, Max, a.table.Count("revoked"))
 	})
 }
