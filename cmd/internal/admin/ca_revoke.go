@@ -28,12 +28,14 @@ func newCARevokeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke (--node ID | --issuer FILE | --token ID) [--tell HOST:PORT]",
 		Short: "Revoke a node, an intermediate CA or a join token",
-		Long: `Adds an entry to the revocation list next to the CA and signs the list. Any node that gets the list forwards it: send it to one with
---tell, or copy the file "revoked" into its data_dir. Connections of revoked nodes are closed at once; no quorum is needed.
+		Long: `Adds an entry to the revocation list next to the CA and signs the list. Any node that gets the list forwards
+it: send it to one with --tell, or copy the file "revoked" into its data_dir. Connections of revoked nodes are
+closed at once; no quorum is needed.
 
---node revokes every certificate the node has now; a new join token admits it again. --issuer revokes an issuer (given by its file, or the
-fingerprint of its certificate) and everything it signed. --token revokes a join token. With --tell alone, the list is signed again and
-sent. --tell first adds the entries of that node's list. No list lifts an earlier revocation.`,
+--node revokes every certificate the node has now; a new join token admits it again. --issuer revokes an
+issuer (given by its file, or the fingerprint of its certificate) and everything it signed. --token revokes a
+join token. With --tell alone, the list is signed again and sent. --tell first adds the entries of that node's
+list. No list lifts an earlier revocation.`,
 		Example: `  meridian ca revoke --dir ./mesh-ca --node eu-west-2 --tell eu-west-1.example.org:7946
   meridian ca revoke --root-key --node us-east-1,ap-south-1 --tell eu-west-1.example.org:7946
   meridian ca revoke --issuer ./issuer.pem`,
