@@ -1492,7 +1492,7 @@ export interface components {
             database: {
                 /** @enum {string} */
                 engine: "sqlite" | "postgres";
-                /** @description Keeps the SQLite file. */
+                /** @description Leads the replicated SQLite. */
                 node?: string;
                 problem?: string;
                 /** @description Ended calls that are not stored yet. */
