@@ -47,6 +47,11 @@ config: {rooms: {speakers: 7}, log: {level: debug}}
 ofAnotherTool: true
 `
 
+// addedToPods makes the last release's chart give the pods what this one gives them by itself.
+const addedToPods = `
+env: [{name: MERIDIAN_BACKUP_STORAGE_KEY, valueFrom: {secretKeyRef: {name: meridian, key: backup-key, optional: true}}}]
+`
+
 const threeBalancers = `
 network: LoadBalancer
 loadBalancers: {pods: [{address: 192.0.2.10}, {address: 192.0.2.11}, {address: 192.0.2.12}]}
@@ -83,7 +88,7 @@ func TestChart(t *testing.T) {
 
 func upgradeFromLastRelease(t *testing.T, c *cluster) {
 	old, ns := lastReleasesChart(t), c.namespace("upgraded", "privileged")
-	c.helm(ns, releasedValues, "install", "calls", old)
+	c.helm(ns, releasedValues+addedToPods, "install", "calls", old)
 	before := c.pods(ns, 3)
 	revision := c.revision(ns)
 
@@ -91,7 +96,7 @@ func upgradeFromLastRelease(t *testing.T, c *cluster) {
 	c.helm(ns, "", "upgrade", "calls", chart, "--reuse-values")
 	notes := c.helm(ns, releasedValues, "upgrade", "calls", chart)
 	assert.Contains(t, notes, `warning: the chart has no value "ofAnotherTool"`)
-	assert.Equal(t, revision, c.revision(ns), "the same values make the same pods")
+	assert.Equal(t, revision, c.revision(ns), "the same values make the same pods, except for addedToPods")
 	isEdge := func(p pod) bool { return p.Metadata.Labels["app.kubernetes.io/component"] == "edge" }
 	var after []pod
 	until(t, "the edge, and no other pod, is ephemeral", func() bool {
