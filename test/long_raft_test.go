@@ -184,9 +184,19 @@ func TestUpgradeFromDisksFullOfLog(t *testing.T) {
 		}, patience(t), time.Millisecond, sign)
 		n.child.Kill()
 	}
-	for _, n := range m.nodes {
-		n.start(t, today)
-	}
+	first := m.nodes[0]
+	first.start(t, today)
+	m.nodes[1].start(t, today)
+	first.insist(t, "CreateRoom", "rollback", `,"empty_timeout":3600`)
+
+	// Until the last node is upgraded, the files that this release writes are those of the last one.
+	first.stop(t)
+	first.start(t, release)
+	first.insist(t, "DeleteRoom", "rollback", "")
+	first.stop(t)
+
+	first.start(t, today)
+	m.nodes[2].start(t, today)
 	m.awaitWhole(t)
 	for _, n := range m.nodes {
 		added := n.peakMemory(t) - empty
@@ -210,11 +220,4 @@ func TestUpgradeFromDisksFullOfLog(t *testing.T) {
 		n.insist(t, "DeleteRoom", room, "")
 		n.insist(t, "CreateRoom", room, numberedMetadata(0, size))
 	})
-
-	// The files that this release has written are those of the last one.
-	n := m.nodes[2]
-	n.stop(t)
-	n.start(t, release)
-	m.awaitWhole(t)
-	n.insist(t, "UpdateRoomMetadata", "busy-0", numberedMetadata(1, size))
 }
