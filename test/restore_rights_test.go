@@ -30,8 +30,8 @@ type rights struct {
 	olga, eve     *signedIn // operators; Eve is removed
 	kept, gone    struct{ ID, Code string }
 	watch         struct{ ID, Code string }
-	host          string // a token that makes links to watch
-	erased        string // the token of a user who was erased before the backup
+	host          string   // a token that makes links to watch
+	erased        string   // the token of a user who was erased before the backup
 	signedOut     []string // tokens of Dora's lost devices: one that the backup has, and a later one
 }
 

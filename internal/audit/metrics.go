@@ -22,7 +22,7 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		lines: prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_audit_lines_total", Help: "Lines written to the audit log."}),
-		lost:  metric.Counters("meridian_audit_lost_total", "Lines dropped from the audit log, by reason.", "reason",
+		lost: metric.Counters("meridian_audit_lost_total", "Lines dropped from the audit log, by reason.", "reason",
 			lostQueue, lostSpace, lostStranger, lostWrite),
 	}
 	return m, metric.Register(reg, m.lines, m.lost)
