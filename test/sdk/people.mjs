@@ -103,6 +103,17 @@ async function subscription(who, of, source) {
   })
 }
 
+/** Waits until a camera arrives in some width. A failure says what its publisher sends, and what limits that. */
+export async function awaitWidth(who, of, test) {
+  const width = async () => (await who.stats(of, 'camera')).frameWidth
+  await eventually(`a width for ${test}`, async () => test(await width())).catch(async (err) => {
+    const report = await of.localParticipant.getTrackPublication('camera').track.sender.getStats()
+    const sent = [...report.values()].filter((s) => s.type === 'outbound-rtp')
+      .map((s) => [s.frameWidth, s.framesPerSecond, s.qualityLimitationReason])
+    throw new Error(`${err.message}; it is ${await width()}, and the publisher sends ${JSON.stringify(sent)}`)
+  })
+}
+
 /** Waits for new frames of a source. */
 export const frames = (who, of, source = 'camera') => grew(who, of, source, 'framesDecoded', 3)
 /** Waits for sound of a source. Browsers decode it only while it is played. */

@@ -1,6 +1,8 @@
 // What applications do with livekit-client. The scenarios run in a page (people.mjs) with three participants: on one node, and on three.
 // The first item is a row of docs/apps/compatibility.md, whose text is the second.
-import { bytes, camera, eventually, expect, frames, microphone, never, next, sleep, sound, text } from './people.mjs'
+import {
+  awaitWidth, bytes, camera, eventually, expect, frames, microphone, never, next, sleep, sound, text,
+} from './people.mjs'
 
 /** Has alice's SDK simulate a failure, and waits until the others see and hear her again. */
 async function reconnect({ lk, alice, bob, carol }, how) {
@@ -166,7 +168,7 @@ export const scenarios = [
   ['simulcast: choice of quality, and off', async ({ lk, alice, bob, carol }) => {
     for (const who of [bob, carol]) {
       const cam = who.getParticipantByIdentity('alice').getTrackPublication('camera')
-      const width = async (test) => eventually(`a width for ${test}`, async () => test((await who.stats(alice, 'camera')).frameWidth))
+      const width = (test) => awaitWidth(who, alice, test)
       cam.setVideoQuality(lk.VideoQuality.LOW)
       await width((w) => w > 0 && w < 640)
       cam.setVideoQuality(lk.VideoQuality.HIGH)
@@ -188,7 +190,7 @@ export const scenarios = [
     const view = track.attach()
     view.style.width = '160px'
     document.body.append(view)
-    const width = (test) => eventually(`a width for ${test}`, async () => test((await erin.stats(alice, 'camera')).frameWidth))
+    const width = (test) => awaitWidth(erin, alice, test)
     await width((w) => w > 0 && w < 640)
     view.style.width = '640px'
     await width((w) => w === 640)
