@@ -134,32 +134,39 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Log, error) 
 	return l, nil
 }
 
-// Add queues an entry for writing. It never blocks. Where room is short, it drops the lines of refused requests.
+// Add queues an entry for writing. Where room is short, it drops the lines of refused requests. Only for another line
+// without room does it wait, for the node's own log.
 func (l *Log) Add(e Entry) {
-	if l == nil {
-		return
+	if now := time.Now(); l != nil && l.enqueue(e, now) {
+		if line := l.lineOf(TimeText(now), &e); line.mayHaveEffect() {
+			l.spill(line)
+		}
 	}
-	now := time.Now()
+}
+
+func (l *Log) enqueue(e Entry, now time.Time) (overflows bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if e.Actor == "" && (!l.unauthenticated.Allow(1, now) || !l.unauthenticatedDaily.Allow(1, now)) {
 		l.loseLocked(lostStranger)
-		return
+		return false
 	}
 	refused := wasRefused(e.Outcome)
 	if usedUp := l.rationed.Load() && !l.rations.Allow(rationOf(&e), 1, now); usedUp && refused {
 		l.loseLocked(lostSpace)
-		return
+		return false
 	}
 	if refused && len(l.queue) >= maxWaiting/4 {
 		l.loseLocked(lostQueue)
-		return
+		return false
 	}
 	select {
 	case l.queue <- waiting{at: now, lost: l.lost, Entry: e}:
 		l.lost = 0
-	default: // drop the newest line, so that nobody can displace earlier ones by causing more
+		return false
+	default: // The newest line has no room, so that nobody can displace earlier ones by causing more.
 		l.loseLocked(lostQueue)
+		return true
 	}
 }
 
@@ -221,6 +228,9 @@ func (l *Log) next(w waiting) {
 	}
 	if lost {
 		l.metrics.lost.WithLabelValues(lostWrite).Inc()
+	}
+	if lost && line.mayHaveEffect() {
+		l.spill(line)
 	}
 }
 

@@ -140,6 +140,26 @@ func TestRequestsAreRefusedBeforeLinesAreLost(t *testing.T) {
 	}
 }
 
+func TestLinesWithoutRoomGoToTheNodesLog(t *testing.T) {
+	for _, slow := range []bool{true, false} {
+		l, _ := newLog(t, nil)
+		var own bytes.Buffer
+		l.log, l.destinations[0].to = slog.New(slog.NewTextHandler(&own, nil)), &full{err: errors.New("no space left")}
+		large := &Values{"name": {New: strings.Repeat("x", maxBacklogBytes/maxWaiting)}}
+		const all = maxWaiting + 100
+		for range all {
+			l.Add(Entry{Actor: "admin", Action: ParticipantRemove, Object: Participant("r", "bob"), Values: large})
+			if !slow {
+				l.next(<-l.queue)
+			}
+		}
+		waiting := len(l.queue) + strings.Count(string(bytes.Join(l.destinations[0].lines, nil)), ParticipantRemove)
+		require.Less(t, waiting, all)
+		require.Equal(t, all-waiting, strings.Count(own.String(), ParticipantRemove))
+		require.NotContains(t, own.String(), "bob")
+	}
+}
+
 func TestUnauthenticatedLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b bytes.Buffer

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,7 @@ type destination struct {
 	to      io.Writer
 	lines   [][]byte // oldest first
 	bytes   int
+	gone    int // lines that have waited before these
 	missing int // lost lines that it has not been told of
 	logged  logonce.Latest
 	failure atomic.Pointer[error] // nil unless the latest write has failed
@@ -28,10 +30,12 @@ type destination struct {
 	halfFull atomic.Bool // The other half is for what Log.Admit never refuses.
 }
 
-// full reports whether a line is lost. Unauthenticated callers and refused requests get only an eighth of the space.
+// full reports whether a line has no room. Those without an effect get only an eighth of the space.
 func (d *destination) full(line *Line) bool {
-	return d.bytes >= maxBacklogBytes || (line.Actor == "" || wasRefused(line.Outcome)) && d.bytes >= maxBacklogBytes/8
+	return d.bytes >= maxBacklogBytes || !line.mayHaveEffect() && d.bytes >= maxBacklogBytes/8
 }
+
+func (l *Line) mayHaveEffect() bool { return l.Actor != "" && !wasRefused(l.Outcome) }
 
 func (d *destination) erase(edit lineEdit) {
 	for i, line := range d.lines {
@@ -41,7 +45,7 @@ func (d *destination) erase(edit lineEdit) {
 	}
 }
 
-// write reports false if the line is lost, because too many wait for the destination.
+// write reports false if too many lines wait for the destination.
 func (l *Log) write(d *destination, line *Line) bool {
 	if d.full(line) {
 		return false
@@ -73,21 +77,51 @@ func (l *Log) flush(d *destination) {
 		if d == l.destinations[0] {
 			l.metrics.lines.Inc()
 		}
-		d.lines[0], d.lines, d.bytes = nil, d.lines[1:], d.bytes-len(line)
-		d.halfFull.Store(d.bytes >= maxBacklogBytes/2)
+		d.removeOldest()
 	}
 	d.failure.Store(nil)
 }
 
-// abandon moves the backlog to the node's own log, without its people: no erasure reaches that.
+func (d *destination) removeOldest() {
+	d.lines[0], d.lines, d.bytes, d.gone = nil, d.lines[1:], d.bytes-len(d.lines[0]), d.gone+1
+	d.halfFull.Store(d.bytes >= maxBacklogBytes/2)
+}
+
+// bypassOutbox gives the lines that the outbox does not take to send, and removes them if that succeeds.
+func (l *Log) bypassOutbox(ctx context.Context, send func(lines []byte) error) error {
+	d := l.destinations[0]
+	if d.failure.Load() == nil {
+		return nil
+	}
+	var lines []byte
+	var until int
+	err := l.inTurn(ctx, func() { lines, until = bytes.Join(d.lines, nil), d.gone+len(d.lines) })
+	if err == nil {
+		err = send(lines)
+	}
+	if err != nil {
+		return err
+	}
+	return l.inTurn(ctx, func() {
+		for d.gone < until && len(d.lines) > 0 {
+			l.metrics.lines.Inc()
+			d.removeOldest()
+		}
+	})
+}
+
+// spill writes a line that has no room to the node's own log, without its people: no erasure reaches that.
+func (l *Log) spill(line *Line) {
+	l.log.Error("a line is missing in the audit log", "line", string(bytes.TrimSpace(line.anonymous().encode())))
+}
+
+// abandon spills the backlog.
 func (l *Log) abandon(d *destination) {
-	for _, line := range d.lines {
+	for _, text := range d.lines {
 		l.metrics.lost.WithLabelValues(lostWrite).Inc()
-		line = edited(line, func(whole *Line) bool {
-			*whole = *whole.anonymous()
-			return true
-		})
-		l.log.Error("a line is missing in the audit log", "line", string(bytes.TrimSpace(line)))
+		if line, ok := Decode(text); ok {
+			l.spill(&line)
+		}
 	}
 	if len(d.lines) > 0 && d.missing > 0 {
 		l.log.Error("further lines are missing in the audit log", "lines", d.missing)

@@ -27,7 +27,7 @@ const (
 // concurrent use.
 type outbox struct {
 	dir   string
-	grown chan struct{} // has an element after a Write
+	grown chan struct{} // has an element after a Write, also one that has failed
 	turn  wait.Mutex    // is held while closed segments are read, changed or removed
 
 	mu      sync.Mutex
@@ -47,6 +47,7 @@ func newOutbox(dir string) *outbox {
 func (o *outbox) Write(line []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	defer wait.Wake(o.grown)
 	if o.bytes >= segmentBytes {
 		o.closeLocked()
 	}
@@ -57,7 +58,6 @@ func (o *outbox) Write(line []byte) (int, error) {
 	}
 	n, err := o.growing.append(line)
 	o.bytes, o.dirty = o.bytes+n, cmp.Or(o.dirty, o.growing.name)
-	wait.Wake(o.grown)
 	return n, err
 }
 

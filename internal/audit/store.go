@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -146,8 +147,15 @@ func (s *Store) note(err error) {
 	}
 }
 
-// send stores the segments that the outbox has now.
+// send stores the segments that the outbox has now, and the lines that it does not take.
 func (s *Store) send(ctx context.Context) error {
+	inMemory := s.log.outbox.turn.Do(ctx, func() error {
+		return s.log.bypassOutbox(ctx, func(lines []byte) error { return s.sendLines(ctx, lines) })
+	})
+	return cmp.Or(inMemory, s.sendSegments(ctx))
+}
+
+func (s *Store) sendSegments(ctx context.Context) error {
 	box := s.log.outbox
 	newest := box.newest()
 	for more := true; more; {
@@ -173,6 +181,10 @@ func (s *Store) sendSegment(ctx context.Context, name string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	return s.sendLines(ctx, segment)
+}
+
+func (s *Store) sendLines(ctx context.Context, segment []byte) error {
 	var lines []Line
 	for text := range bytes.Lines(segment) {
 		if line, ok := Decode(text); ok { // A power failure may have torn one.

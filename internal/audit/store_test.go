@@ -274,3 +274,25 @@ func TestAFloodLeavesTheLastSpaceToOthers(t *testing.T) {
 		require.Equal(t, []int{all, all}, flood("", RoomCreate, OK))
 	})
 }
+
+func TestLinesReachTheDatabaseWithoutTheOutbox(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine(t, nil)
+		m.dir = filepath.Join(m.dir, "outbox")
+		m.start("", io.Discard)
+		require.NoError(t, os.RemoveAll(m.dir))
+		require.NoError(t, os.WriteFile(m.dir, nil, 0o600))
+		large := &Values{"name": {New: strings.Repeat("x", maxBacklogBytes/100)}}
+		var want []string
+		for i := range 300 {
+			e := Entry{Action: RoomCreate, Object: strconv.Itoa(i), Outcome: OK, Values: large}
+			require.NoError(t, m.log.Admit(e))
+			m.add(e)
+			if want = append(want, e.Object); i%10 == 0 {
+				time.Sleep(sendRetry)
+			}
+		}
+		time.Sleep(2 * sendRetry)
+		require.Equal(t, want, m.db.objects())
+	})
+}
