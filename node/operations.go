@@ -41,7 +41,7 @@ func newOperationsLayer(l layers) (*operationsLayer, error) {
 	})
 	dc := drain.Config{
 		Node: cfg.ID, Deadline: cfg.DrainDeadline, Ephemeral: cfg.Ephemeral,
-		DatabaseDir: cfg.callsDir(), RecordingsDir: cfg.RecordingsFolder(),
+		DatabaseDir: cfg.callsDir(), DataDir: cfg.DataDir,
 		NoMoves: cfg.Geo.NoMoves || cfg.Geo.NoLearning,
 	}
 	drainer := drain.NewDrainer(dc, drain.DrainerDeps{

@@ -46,7 +46,7 @@ func TestNodeWarnsOfItsOnlyCopyOfARecording(t *testing.T) {
 		require.Len(t, m.SinglePointsOfFailure, 1)
 		require.Equal(t, us.cfg.ID, m.SinglePointsOfFailure[0].Node)
 		require.Contains(t, m.SinglePointsOfFailure[0].Holds, "the only copy of "+words)
-		require.Contains(t, drain(), words+" (in "+folder+"): keep its disk")
+		require.Contains(t, drain(), words+" (in "+us.cfg.DataDir+"): keep its disk")
 
 		runNode(t, eu.cfg)
 		awaitCount(0)

@@ -25,7 +25,7 @@ type Status struct {
 	Backups         *Backups        `json:"backups,omitempty"`          // likewise
 	Database        *DatabaseStatus `json:"database,omitempty"`         // absent with PostgreSQL, and before its first use
 
-	// UnmirroredRecordings are the ended ones whose files no other live node has. Absent if there is none.
+	// UnmirroredRecordings are the ended ones that no other live node has. Absent if there is none.
 	UnmirroredRecordings RecordingCount `json:"unmirrored_recordings,omitzero"`
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -83,8 +84,8 @@ func (s *Service) unfinished() (unannounced []*Recording, left map[mesh.NodeID][
 	return unannounced, left
 }
 
-// adopt takes over the stopped recordings of a node that does not return. Those that have ended go into this node's list if it can read their
-// files, so that they still expire and can be deleted.
+// adopt takes over the stopped recordings of a node that does not return. Those that have ended, and have no live
+// mirror, go into this node's list if it can read their files, so that they still expire and can be deleted.
 // Those that only that node could compose fail, until it returns.
 func (s *Service) adopt(ctx context.Context, node mesh.NodeID, recordings []*Recording) {
 	if s.cluster.HeardByOthers(ctx, node, string(recordings[0].Request.Room)) {
@@ -94,13 +95,15 @@ func (s *Service) adopt(ctx context.Context, node mesh.NodeID, recordings []*Rec
 		next := r.nextLeg(s.self, false)
 		switch {
 		case r.StartedAt.IsZero(): // It has no files.
+		case r.Ended() && s.hasLiveMirror(ctx, r):
+			continue
 		case s.cfg.shared():
 			if !s.readsFilesOf(ctx, r) {
 				continue
 			}
 		case r.Ended():
 			continue
-		default:
+		case len(r.Mirrors) == 0:
 			next.Awaited = &awaited{Error: cmp.Or(r.Awaited, &awaited{Error: r.Error}).Error}
 			next.Error = fmt.Sprintf("node %s failed before it had made the outputs, and the sources are on its disk: "+
 				"set recording.storage, so that another node can finish a recording", node)
@@ -111,6 +114,12 @@ func (s *Service) adopt(ctx context.Context, node mesh.NodeID, recordings []*Rec
 		}
 		s.mu.Unlock()
 	}
+}
+
+func (s *Service) hasLiveMirror(ctx context.Context, r *Recording) bool {
+	surveys := map[string]survey{}
+	s.survey(ctx, slices.DeleteFunc(slices.Clone(r.Mirrors), s.away), []string{r.ID}, surveys)
+	return slices.ContainsFunc(slices.Collect(maps.Values(surveys[r.ID])), func(h holding) bool { return h.Files })
 }
 
 // readsFilesOf reports whether this node sees what the shared storage has to have of another node's recording.

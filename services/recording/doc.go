@@ -17,8 +17,9 @@
 // in for one that is lost (aftercare.go). A tombstone stays until the nodes of all legs confirm it (tombstone.go).
 //
 // A recording that has ended is kept by its last node. The cluster's index leads from an ID or a room to the nodes that have such recordings.
-// Without a shared storage one other node has a mirror of its files (mirror.go, mirrorsend.go). That serves it while
-// its node is gone, and adopts it if the node stays away or has lost it (mirrorreview.go).
+// One other node has a mirror of its entry, and without a shared storage of its files (mirror.go, mirrorsend.go). That
+// serves it while its node is gone, and adopts it if the node stays away or has lost it (mirrorreview.go). A mirror
+// follows the legs while they are written, and is whole before the end is announced (follower.go).
 //
 // The recording of a pinned room has its node, its successor and its copies in the room's regions.
 //
@@ -49,7 +50,7 @@
 //     storeChanges, mendAll, shedAll, reviewMirrors, sendMirrors, rekeyAll, and those of package storage.
 //   - job.run, one per recording of this node: writes all files of its leg twice a second, and waits for the upload and the composer. One more
 //     waits for a live composer, one for the first commit, one reads how far the former leg got,
-//     one copies the earlier legs, and one deletes the old sources of a link.
+//     one copies the earlier legs, one sends the mirror, and one deletes the old sources of a link.
 //
 // # Units and limits
 //

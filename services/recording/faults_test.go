@@ -179,6 +179,7 @@ func TestLostAnnouncementOfTheEndIsRepeated(t *testing.T) {
 
 func TestRecordingThatOnlyALostNodeCouldFinishFails(t *testing.T) {
 	inMeshOf(t, "abc", ownDisks, func(t *testing.T, m *testMesh) {
+		m.refuseMirrors()
 		id := m.a.record(ofAda())
 		time.Sleep(time.Second)
 		for range m.cfg.Composers {

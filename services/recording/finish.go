@@ -49,6 +49,7 @@ func (j *job) finish(ctx context.Context) {
 	if !last {
 		return
 	}
+	j.follower.hurry()
 	var results []compose.Result
 	var err error
 	var lacks shortfall
@@ -68,11 +69,17 @@ func (j *job) finish(ctx context.Context) {
 		_ = compose.Withdraw(ctx, j.s.storage, j.id) // the job has secrets; if the storage is away, its worker removes it
 	}
 	shedIfDelivered := j.s.shedder(r)
-	r = j.update(func(r *Recording) {
+	endedAt := now()
+	end := func(r *Recording) {
 		r.await(waiting, lacks, j.webhooks)
 		r.conclude(results, err, lacks)
+		r.EndedAt = endedAt
 		shedIfDelivered(r)
-	})
+	}
+	if j.mirrorEnd(ctx, end); ctx.Err() != nil {
+		return
+	}
+	r = j.update(end)
 	if r == nil || r.Request.Kind.rule() {
 		return
 	}
@@ -86,7 +93,7 @@ func (j *job) finish(ctx context.Context) {
 
 // conclude sets the final state from what the composer returned, and what its sources lack.
 func (r *Recording) conclude(results []compose.Result, err error, lacks shortfall) {
-	r.EndedAt, r.Details, r.Progress = now(), "", 0
+	r.Details, r.Progress = "", 0
 	r.Error, r.Warning = sentences(r.Error, lacks.lost), sentences(lacks.gaps, r.Warning)
 	if results != nil {
 		r.setResults(results)
@@ -157,7 +164,7 @@ func (j *job) awaitUpload(ctx context.Context, upload *storage.Upload) {
 // That one has begun without the legs that have arrived since, so its files are made again.
 func (j *job) compose(ctx context.Context) ([]compose.Result, error) {
 	if c := j.composer; c != nil {
-		if <-c.done; c.err != nil || !j.earlier.arrived.Load() {
+		if <-c.done; c.err != nil || j.earlier.arrivals.Load() == 0 {
 			return c.results, c.err
 		}
 	}

@@ -47,6 +47,7 @@ type job struct {
 
 	leg      *leg // nil until it has begun; owned by run, as are the fields below
 	composer *composer
+	follower *follower
 }
 
 func (s *Service) startJobLocked(ctx context.Context, r *Recording) {

@@ -66,7 +66,9 @@ func (s *Service) purgeEverywhere(ctx context.Context, p *purge) error {
 	s.awaitWithout(p)
 	p.Recording.Awaited = nil
 	nodes, r := s.cluster.Others(), &p.Recording
-	if r.Leg-r.Adoptions == 1 || s.cfg.shared() {
+	if s.cfg.shared() {
+		nodes = nil
+	} else if r.Leg-r.Adoptions == 1 {
 		mirrors := s.mirrorsOf(r)
 		nodes = slices.DeleteFunc(nodes, func(node mesh.NodeID) bool { return !slices.Contains(mirrors, node) })
 	}

@@ -85,6 +85,9 @@ func (j *job) beginLeg(ctx context.Context, r *Recording) error {
 	if r.SeenAt.After(r.StartedAt) && !r.Handover && r.Records() {
 		j.wg.Go(func() { l.gap <- j.s.gapBefore(ctx, r, began) })
 	}
+	if !j.s.cfg.shared() && r.lasts() && r.storesMedia() {
+		j.follow(ctx)
+	}
 	return l.flush()
 }
 

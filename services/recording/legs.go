@@ -1,12 +1,16 @@
 package recording
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,7 +23,8 @@ import (
 )
 
 // This file brings the earlier legs of a recording to the node that composes it. Without a shared storage that node
-// copies them, beginning when it takes over. With one it waits for their uploads, if something is missing.
+// copies them from their nodes and mirrors, beginning when it takes over, and keeps the longest copy of each file.
+// With one it waits for their uploads, if something is missing.
 
 const (
 	// legsProtocol is the mesh.Protocol from which nodes copy legs.
@@ -29,10 +34,10 @@ const (
 
 // earlierLegs is what a job has got of the legs of other nodes.
 type earlierLegs struct {
-	arrived atomic.Bool // something has come to the storage since the job began
+	arrivals atomic.Int64 // grows when something has come to the storage
 
-	turn wait.Mutex
-	from []mesh.NodeID // guarded by turn; these have no more to give
+	turn  wait.Mutex // is held while legs are copied
+	given sync.Map   // has the ID of each node that has no more to give
 }
 
 // legsRequest asks a node what it has of a recording.
@@ -43,8 +48,8 @@ type legsRequest struct {
 }
 
 type legFiles struct {
-	Names []string `json:",omitempty"` // on the node's own disk
-	Busy  bool     `json:",omitempty"` // The node still writes or uploads, or cannot tell.
+	Sizes map[string]int64 `json:",omitempty"` // of the files on the node's own disk, by contentSize
+	Busy  bool             `json:",omitempty"` // The node still writes or uploads, or cannot tell.
 }
 
 // storesMedia reports whether an output is a file that lasts.
@@ -84,7 +89,7 @@ func (j *job) collectLegs(ctx context.Context, r *Recording) (_ shortfall, waiti
 		if r.lacksEarlierLegs(&j.s.cfg) || asked {
 			waiting = j.fetchLegs(ctx, r)
 		}
-		lacks, err := j.s.examine(ctx, r)
+		lacks, err := j.s.examine(ctx, r, len(waiting) > 0)
 		_, own := j.state()
 		allAnswered := asked && len(waiting) == 0 && r.knowsItsLegs()
 		hopeless := r.Leg == 1 || allAnswered || r.Error != "" || time.Since(began) > giveUpAfter
@@ -96,7 +101,7 @@ func (j *job) collectLegs(ctx context.Context, r *Recording) (_ shortfall, waiti
 			began = time.Now()
 		case lacks.lost == "" || hopeless:
 			if asked && lacks.lost == "" {
-				j.earlier.arrived.Store(true)
+				j.earlier.arrivals.Add(1)
 			}
 			return lacks, waiting
 		case !asked:
@@ -125,12 +130,13 @@ func (r *Recording) earlierNodes() string {
 	return strings.Join(names, " or ")
 }
 
-// nodesOfLegs returns the nodes that may have recorded an earlier leg, some of them more than once.
+// nodesOfLegs returns the nodes that may have an earlier leg, some of them more than once.
 func (s *Service) nodesOfLegs(r *Recording) []mesh.NodeID {
+	nodes := slices.Concat(r.Earlier, s.mirrorsOfLegs(r))
 	if r.knowsItsLegs() {
-		return r.Earlier
+		return nodes
 	}
-	nodes := slices.Concat(r.Earlier, s.cluster.Among(r.Regions, s.cluster.Others()))
+	nodes = append(nodes, s.cluster.Among(r.Regions, s.cluster.Others())...)
 	_, down := s.cluster.Roster()
 	for _, m := range down {
 		nodes = append(nodes, m.Node)
@@ -138,76 +144,154 @@ func (s *Service) nodesOfLegs(r *Recording) []mesh.NodeID {
 	return nodes
 }
 
+func (s *Service) mirrorsOfLegs(r *Recording) []mesh.NodeID {
+	if s.cfg.shared() {
+		return nil
+	}
+	return r.Mirrors
+}
+
 // fetchLegs asks each node that may have a leg once, and returns those that have yet to give it.
 func (j *job) fetchLegs(ctx context.Context, r *Recording) (waiting []mesh.NodeID) {
 	nodes := j.s.nodesOfLegs(r)
 	j.earlier.turn.Lock()
 	defer j.earlier.turn.Unlock()
+	if slices.Contains(j.s.mirrorsOfLegs(r), j.s.self) {
+		nodes = slices.Insert(nodes, 0, j.s.self)
+	} else {
+		j.earlier.given.Store(j.s.self, nil)
+	}
 	for _, node := range nodes {
-		if node == j.s.self || slices.Contains(j.earlier.from, node) || slices.Contains(waiting, node) {
+		if _, given := j.earlier.given.Load(node); given || slices.Contains(waiting, node) {
 			continue
 		}
-		copied, err := j.s.fetchFrom(ctx, r, node)
+		fetch := j.s.fetchFrom
+		if node == j.s.self {
+			fetch = j.s.emptyOwnMirror
+		}
+		copied, err := fetch(ctx, r, node)
 		if copied {
-			j.earlier.arrived.Store(true)
+			j.earlier.arrivals.Add(1)
 		}
 		if err != nil {
 			j.log.Debug("earlier leg not copied yet", "from", node, "err", err)
 			waiting = append(waiting, node)
 		} else {
-			j.earlier.from = append(j.earlier.from, node)
+			j.earlier.given.Store(node, nil)
 		}
 	}
 	return waiting
 }
 
-// fetchFrom copies the legs that a node has, and reports whether this one lacked any of their files.
+// fetchFrom copies the legs that a node has, and reports whether this one lacked anything of their files.
 func (s *Service) fetchFrom(ctx context.Context, r *Recording, node mesh.NodeID) (copied bool, _ error) {
 	if !s.cluster.Alive(node) || !s.givesLegs(node) {
-		return copied, errors.New("it is away, or has release 0.4")
+		return false, errors.New("it is away, or has release 0.4")
 	}
 	q := legsRequest{Project: r.project(), ID: r.ID}
 	has, err := s.methods.legs.Call(ctx, node, &q)
 	if err != nil {
-		return copied, err
+		return false, err
 	} else if has.Busy {
-		return copied, errors.New("it still writes its leg")
+		return false, errors.New("it still writes its leg")
 	}
-	own, err := s.legFilesOf(ctx, r)
+	copied, err = s.copyLegs(ctx, r, node, has.Sizes, func(name string) (storage.File, error) {
+		return s.openRemote(ctx, s.methods.legFile, node, r, name)
+	})
+	if q.Fetched = true; err == nil {
+		_, _ = s.methods.legs.Call(ctx, node, &q) // Without it a drain waits until its deadline.
+	}
+	return copied, err
+}
+
+// emptyOwnMirror is fetchFrom for the node of a recording that it has mirrored so far. The mirror goes.
+func (s *Service) emptyOwnMirror(ctx context.Context, r *Recording, self mesh.NodeID) (copied bool, _ error) {
+	s.endTransfer(r.ID)
+	apart := r.Placed(true)
+	sizes, err := s.legSizes(ctx, apart)
+	if err == nil {
+		copied, err = s.copyLegs(ctx, r, self, sizes, func(name string) (storage.File, error) {
+			return s.storeOf(apart).Open(ctx, name)
+		})
+	}
+	if err == nil {
+		err = s.dropMirror(ctx, apart)
+	}
+	return copied, err
+}
+
+// copyLegs stores those of a node's files that have more than this node's.
+func (s *Service) copyLegs(
+	ctx context.Context, r *Recording, node mesh.NodeID, sizes map[string]int64, open func(string) (storage.File, error),
+) (copied bool, _ error) {
+	own, err := s.legSizes(ctx, r)
 	if err != nil {
-		return copied, err
+		return false, err
 	}
-	isTimeline := func(name string) bool { return path.Base(name) == timeline.FileName }
 	for _, timelines := range []bool{false, true} { // A timeline comes last, so that it names no file that is missing.
-		for _, name := range has.Names {
-			to, changes := name, false
-			if directory, base := path.Split(name); strings.HasPrefix(name, hlsFolder) {
-				base, changes = hls.CopyName(base, string(node))
-				to = directory + base
-			}
-			if _, there := slices.BinarySearch(own, to); isTimeline(name) != timelines || there && !changes {
+		for _, name := range slices.Sorted(maps.Keys(sizes)) {
+			to, changes := copyName(name, node)
+			if size, there := own[to]; isTimeline(name) != timelines || there && size >= sizes[name] && !changes {
 				continue
 			}
-			if err := s.copyFile(ctx, r, node, name, to); err != nil {
+			if err := s.copyFile(ctx, r, to, func() (storage.File, error) { return open(name) }); err != nil {
 				return copied, err
 			}
 			copied = true
 		}
 	}
-	q.Fetched = true
-	_, _ = s.methods.legs.Call(ctx, node, &q) // Without it a drain waits until its deadline.
 	return copied, nil
 }
 
-func (s *Service) copyFile(ctx context.Context, r *Recording, node mesh.NodeID, name, to string) error {
+func isTimeline(name string) bool { return path.Base(name) == timeline.FileName }
+func isHLS(name string) bool      { return strings.HasPrefix(name, hlsFolder) }
+
+// copyName returns the name that a node's file has on other nodes. changes reports that a copy may be outdated.
+func copyName(name string, node mesh.NodeID) (_ string, changes bool) {
+	directory, base := path.Split(name)
+	if isHLS(name) {
+		base, changes = hls.CopyName(base, string(node))
+	}
+	return directory + base, changes
+}
+
+func (s *Service) copyFile(ctx context.Context, r *Recording, to string, open func() (storage.File, error)) error {
 	if !r.hasLegFile(to) {
-		return fmt.Errorf("%.80q is no file of a leg", name)
+		return fmt.Errorf("%.80q is no file of a leg", to)
 	}
-	f, err := s.openRemote(ctx, s.methods.legFile, node, r, name)
-	if err == nil {
-		err = s.storeOf(r).Put(ctx, to, f)
+	if had, err := s.storeOf(r).List(ctx, to); err != nil || first(had).Growing {
+		return cmp.Or(err, errors.New("this node has yet to end its own copy"))
 	}
-	return err
+	f, err := open()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	return s.storeOf(r).Put(ctx, to, f)
+}
+
+// legSizes returns the contentSize of each file of a recording's legs.
+func (s *Service) legSizes(ctx context.Context, r *Recording) (map[string]int64, error) {
+	names, err := s.legFilesOf(ctx, r)
+	sizes := make(map[string]int64, len(names))
+	for _, name := range names {
+		sizes[name] = s.contentSize(ctx, r, name)
+	}
+	return sizes, err
+}
+
+// contentSize orders the copies of a leg's file. It is -1 for one that cannot be read, and 0 for a segment, which is
+// always whole.
+func (s *Service) contentSize(ctx context.Context, r *Recording, name string) int64 {
+	if isHLS(name) && hls.Served(path.Base(name)) {
+		return 0
+	}
+	f, err := s.storeOf(r).Open(ctx, name)
+	if err != nil {
+		return -1
+	}
+	defer func() { _ = f.Close() }()
+	return f.Size()
 }
 
 // hasLegFile reports whether a name is that of a file in the folder of a leg, or of one that a leg has
@@ -257,9 +341,12 @@ func (s *Service) answerLegs(ctx context.Context, q *legsRequest) *legFiles {
 	}
 	s.mu.Unlock()
 	if !a.Busy && !q.Fetched && !s.cfg.shared() {
-		var err error
-		a.Names, err = s.legFilesOf(ctx, r)
-		a.Busy = err != nil
+		inPlace, err := s.legSizes(ctx, r)
+		apart, problem := s.legSizes(ctx, r.Placed(true))
+		for name, size := range apart {
+			inPlace[name] = max(inPlace[name], size)
+		}
+		a.Sizes, a.Busy = inPlace, err != nil || problem != nil
 	}
 	return a
 }
@@ -286,7 +373,13 @@ func (s *Service) readLegFile(ctx context.Context, q *readRequest) *piece {
 	if r == nil || !r.hasLegFile(q.Read.Name) {
 		return &piece{Problem: fail(ErrInvalid, "the request names no file of a leg")}
 	}
+	if s.contentSize(ctx, r.Placed(true), q.Read.Name) > s.contentSize(ctx, r, q.Read.Name) {
+		r.Apart = true
+	}
 	f, err := s.storeOf(r).Open(ctx, q.Read.Name)
+	if errors.Is(err, fs.ErrNotExist) {
+		f, err = s.storeOf(r.Placed(true)).Open(ctx, q.Read.Name)
+	}
 	if err != nil { // Its text could have the secret of HLS.
 		return &piece{Problem: fail(ErrUnavailable, "node %s: %s", s.self, causeOf(err))}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/bench/lab/tests3"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/services/recording/timeline"
 )
 
@@ -38,11 +39,26 @@ func TestDrainWithOwnDisksGivesTheWholeRecording(t *testing.T) {
 	}
 }
 
-// crashWhileRecording returns a recording of 20 s, which has just been stopped. Node a has crashed after the first 14.
+// refuseMirrors keeps node a from finding a mirror, until the function that it returns is called.
+func (m *testMesh) refuseMirrors() (end func()) {
+	announce := func(protocol uint32) {
+		for _, n := range m.all()[1:] {
+			m.net.Describe(n.id, func(info *mesh.NodeInfo) { info.Protocol = protocol })
+		}
+	}
+	announce(2)
+	time.Sleep(time.Second)
+	return func() { announce(mesh.Protocol) }
+}
+
+// crashWhileRecording returns a recording of 20 s, which has just been stopped. Node a has crashed after the first 14,
+// of which it had no mirror.
 func (m *testMesh) crashWhileRecording() (id string) {
+	end := m.refuseMirrors()
 	id = m.b.record(ofAda())
 	time.Sleep(14 * time.Second)
 	crash(m.a)
+	end()
 	time.Sleep(6 * time.Second)
 	_, err := m.b.Stop(m.t.Context(), id)
 	require.NoError(m.t, err)
@@ -139,12 +155,14 @@ func TestRecordingWhoseNodeFailedAfterTheStopIsMadeOnItsReturn(t *testing.T) {
 		for range cap(m.a.composers) {
 			m.a.composers <- struct{}{}
 		}
+		end := m.refuseMirrors()
 		id := m.b.record(ofAda())
 		time.Sleep(8 * time.Second)
 		_, err := m.b.Stop(t.Context(), id)
 		require.NoError(t, err)
 		time.Sleep(2 * time.Second)
 		m.lose(m.a)
+		end()
 		m.failWithoutA(id)
 		r := m.awaitReturnOfA(id)
 		require.Equal(t, []any{Complete, ""}, []any{r.State, r.Error})
@@ -185,9 +203,11 @@ func TestLateLegBringsBackNoErasedUser(t *testing.T) {
 		m.enter("bob")
 		q := ofAda()
 		q.Kind, q.Sources, q.Job.Outputs[0].Source = OfRoom, nil, "TR_ada"
+		end := m.refuseMirrors()
 		id := m.b.record(q)
 		time.Sleep(14 * time.Second)
 		m.lose(m.a)
+		end()
 		time.Sleep(3 * time.Second)
 		_, err := m.b.Stop(t.Context(), id)
 		require.NoError(t, err)

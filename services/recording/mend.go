@@ -49,6 +49,11 @@ func (r *Recording) await(nodes []mesh.NodeID, lacks shortfall, webhooks []Webho
 	}
 }
 
+// awaits reports whether a node may have a leg that the recording lacks.
+func (r *Recording) awaits(node mesh.NodeID) bool {
+	return r.Awaited != nil && slices.Contains(r.Awaited.Nodes, node)
+}
+
 // erased reports whether the sources of an identity are missing on purpose.
 func (r *Recording) erased(identity mesh.Identity) bool {
 	return r.Awaited != nil && slices.Contains(r.Awaited.Erased, r.Users[identity])
@@ -149,7 +154,7 @@ func (s *Service) mended(ctx context.Context, r *Recording) (*Recording, error) 
 	if len(a.Nodes) == len(r.Awaited.Nodes) {
 		return nil, nil
 	}
-	lacks, err := s.examine(ctx, r)
+	lacks, err := s.examine(ctx, r, len(a.Nodes) > 0)
 	if err == nil && lacks.lost != a.Lost {
 		err = s.composeAgain(ctx, &next, lacks)
 	}
@@ -210,7 +215,7 @@ func (s *Service) composeAgain(ctx context.Context, r *Recording, lacks shortfal
 	}
 	r.Error, r.Warning = r.Awaited.Error, r.Awaited.Warning
 	r.conclude(results, err, lacks)
-	r.EndedAt, r.Mended = before.EndedAt, r.Mended+1
+	r.Mended++
 	return s.removeReplaced(ctx, &before, r)
 }
 

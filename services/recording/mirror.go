@@ -17,7 +17,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/services/recording/storage"
-	"github.com/meridian-sfu/meridian/services/recording/timeline"
 )
 
 // This file keeps the mirrors that this node has of other nodes' recordings: a list entry, and all files as they are
@@ -28,6 +27,7 @@ import (
 //	.mirrors/ID/calls/a.mp4    an output
 //
 // Files never move. Those of an adopted recording stay there, and those of a node that has yielded one stay in place.
+// With a shared storage a mirror is only the entry.
 
 const (
 	mirrorsFolder = ".mirrors"
@@ -45,6 +45,7 @@ type mirroring struct {
 	files listFiles // of held
 	wake  chan struct{}
 	work  chan struct{} // has an element when due has been replaced
+	pace  wait.Mutex    // is held for the time that a piece takes at mirrorBytesPerSecond
 
 	held      map[string]*Recording // Node is the node whose mirror each is; Apart is about this node's disk
 	transfers map[string]*transfer  // of those that are being fetched, and of own ones that are being mended
@@ -52,7 +53,7 @@ type mirroring struct {
 	changed   map[mesh.NodeID]bool  // nodes that have come or gone since the latest review
 	due       []errand              // oldest first
 	refusals  map[mesh.NodeID]int   // since the latest review
-	offer     *offer                // the recording that is being sent, or nil
+	offers    map[string]*offer     // of the recordings that are being sent
 	adoptions uint64
 }
 
@@ -65,20 +66,26 @@ func newMirroring(dir string) mirroring {
 	return mirroring{
 		files: listFiles{dir: filepath.Join(dir, "mirrors")}, wake: make(chan struct{}, 1), work: make(chan struct{}, 1),
 		held: map[string]*Recording{}, transfers: map[string]*transfer{}, checks: map[string]*check{},
-		changed: map[mesh.NodeID]bool{}, refusals: map[mesh.NodeID]int{},
+		changed: map[mesh.NodeID]bool{}, refusals: map[mesh.NodeID]int{}, offers: map[string]*offer{},
+		pace: wait.NewMutex(),
 	}
 }
 
-// mirrorRequest asks a node to make its mirror equal to some files of the sender, or to drop it.
+// mirrorRequest asks a node to make its mirror equal to some files of the sender, or to drop it. For a recording
+// that has not ended, the files are added.
 type mirrorRequest struct {
 	Recording Recording
 	Files     []storage.Entry `json:",omitempty"`
 	Drop      bool            `json:",omitempty"`
+	Growth    growth          `json:",omitzero"`
 }
 
-// hasMirror reports whether the recording is of a kind that gets one on own disks.
-func (r *Recording) hasMirror() bool {
-	return r.Ended() && !r.deleted() && !r.StartedAt.IsZero() && !r.Request.Kind.rule() && !r.Transient() && !r.OfLinks()
+// hasMirror reports whether the recording has ended, and is of a kind that gets one.
+func (r *Recording) hasMirror() bool { return r.Ended() && !r.deleted() && r.lasts() }
+
+// lasts reports whether the recording has files that stay after its end.
+func (r *Recording) lasts() bool {
+	return !r.StartedAt.IsZero() && !r.Request.Kind.rule() && !r.Transient() && !r.OfLinks()
 }
 
 // MirrorOf returns the ID of the recording whose mirror has a file of a node's own storage, or "".
@@ -119,8 +126,8 @@ func (s *Service) filesOf(ctx context.Context, r *Recording) (all []storage.Entr
 
 // hasFiles reports whether this node's disk has a recording. After a disk is lost, the records bring entries back.
 func (s *Service) hasFiles(ctx context.Context, r *Recording) bool {
-	if r.Partial {
-		return false
+	if r.Partial || s.cfg.shared() {
+		return !r.Partial
 	}
 	if _, err := os.Stat(filepath.Join(s.deps.Folder, r.Folder())); err == nil || r.Emptied {
 		return true
@@ -132,8 +139,8 @@ func (s *Service) hasFiles(ctx context.Context, r *Recording) bool {
 func (s *Service) answerMirror(ctx context.Context, peer mesh.NodeID, q *mirrorRequest) (*struct{}, error) {
 	r := &q.Recording
 	switch {
-	case !valid(r) || r.Node != peer || !r.hasMirror():
-		return nil, fmt.Errorf("%w: it is no ended recording of the sender", cluster.ErrInvalid)
+	case !valid(r) || r.Node != peer || r.deleted() || !r.lasts():
+		return nil, fmt.Errorf("%w: it is no lasting recording of the sender", cluster.ErrInvalid)
 	case q.Drop:
 		s.mu.Lock()
 		h := s.mirror.held[r.ID]
@@ -142,7 +149,7 @@ func (s *Service) answerMirror(ctx context.Context, peer mesh.NodeID, q *mirrorR
 			return nil, nil
 		}
 		return nil, s.dropMirror(ctx, h)
-	case s.cfg.shared() || s.gone(r) || !s.mayMirror(r, s.self):
+	case s.cfg.shared() && (len(q.Files) > 0 || !r.Ended()), s.gone(r), !s.mayMirror(r, s.self):
 		return nil, errors.New("the recording may not be kept here")
 	}
 	s.endTransfer(r.ID)
@@ -159,6 +166,12 @@ func (s *Service) answerMirror(ctx context.Context, peer mesh.NodeID, q *mirrorR
 		defer s.mu.Unlock()
 		delete(s.mirror.transfers, r.ID)
 	}()
+	switch {
+	case !r.Ended():
+		return nil, s.growMirror(ctx, q, former)
+	case s.cfg.shared():
+		return nil, s.hold(r)
+	}
 	return nil, s.fetchMirror(ctx, q, former)
 }
 
@@ -172,8 +185,9 @@ func (s *Service) beginTransfer(r *Recording, t *transfer) (*Recording, error) {
 		return nil, errors.New("the node is busy")
 	case known != nil && known.deleted():
 		return nil, errors.New("the recording is deleted")
-	case own != nil && (!own.EndedAt.Equal(r.EndedAt) || !r.edition().after(own.edition())),
-		h != nil && !h.Partial && h.edition().after(r.edition()):
+	case own != nil && (!r.Ended() || !own.EndedAt.Equal(r.EndedAt) || !r.edition().after(own.edition())),
+		h != nil && (!h.Partial || !r.Ended()) && h.edition().after(r.edition()),
+		h != nil && !h.Apart && !r.Ended():
 		return nil, errors.New("the node has another state of the recording")
 	case own != nil:
 		s.yieldLocked(own, r.Node)
@@ -195,7 +209,7 @@ func (s *Service) endTransfer(id string) {
 
 func (s *Service) fetchMirror(ctx context.Context, q *mirrorRequest, former *Recording) error {
 	r, whole := q.Recording, former != nil && s.hasFiles(ctx, former)
-	remade := former != nil && former.Mended != r.Mended
+	remade := former != nil && former.Ended() && (former.Mended != r.Mended || !former.EndedAt.Equal(r.EndedAt))
 	if r.Apart, r.Partial = !whole || former.Apart, false; !whole {
 		former = new(r)
 		former.Partial = true
@@ -204,8 +218,9 @@ func (s *Service) fetchMirror(ctx context.Context, q *mirrorRequest, former *Rec
 	if err != nil {
 		return err
 	}
+	growing := map[string]bool{}
 	for i, e := range has {
-		if remade && (!r.hasLegFile(e.Name) || strings.HasPrefix(e.Name, hlsFolder)) {
+		if growing[e.Name] = e.Growing; e.Growing || remade && (!r.hasLegFile(e.Name) || isHLS(e.Name)) {
 			has[i].Size = -1 // An output that was made again may have its former size.
 		}
 	}
@@ -213,7 +228,7 @@ func (s *Service) fetchMirror(ctx context.Context, q *mirrorRequest, former *Rec
 	if err := s.storeOf(&r).Remove(ctx, surplus...); err != nil {
 		return err
 	}
-	if err := disk.CheckRoom(s.deps.Folder, bytes+min(mirrorsToSpare*bytes, disk.Size(s.deps.Folder)/5)); err != nil {
+	if err := s.checkRoom(bytes, bytes); err != nil {
 		return err
 	}
 	if !whole { // The entry comes first, so that no file is left without one.
@@ -222,12 +237,33 @@ func (s *Service) fetchMirror(ctx context.Context, q *mirrorRequest, former *Rec
 		}
 	}
 	for _, e := range lacking {
-		if err := s.storeOf(&r).PutStored(ctx, e.Name, s.openMirrored(ctx, &r, e), e.Size); err != nil {
-			return fmt.Errorf("a file is not copied: %s", causeOf(err)) // Its name could have the secret of HLS.
+		if err := s.copyMirrored(ctx, &r, e, growing[e.Name]); err != nil {
+			return notCopied(err)
 		}
-		s.noteCopy(ctx, &r, e)
 	}
 	return s.hold(&r)
+}
+
+// notCopied leaves out the name of the file, which could have the secret of HLS.
+func notCopied(err error) error { return fmt.Errorf("a file is not copied: %s", causeOf(err)) }
+
+// checkRoom fails unless a mirror of a size may take further bytes.
+func (s *Service) checkRoom(further, size int64) error {
+	return disk.CheckRoom(s.deps.Folder, further+min(mirrorsToSpare*size, disk.Size(s.deps.Folder)/5))
+}
+
+// copyMirrored stores a whole file that the recording's node offers, maybe in the place of a growing copy.
+func (s *Service) copyMirrored(ctx context.Context, r *Recording, e storage.Entry, wasGrowing bool) error {
+	f := &remoteFile{fetch: func(offset int64) (*piece, error) { return s.fetchMirrored(ctx, r, e.Name, offset) }}
+	f.SectionReader = io.NewSectionReader(f, 0, e.Size)
+	err := s.storeOf(r).PutStored(ctx, e.Name, f, e.Size)
+	if err == nil && wasGrowing {
+		err = s.storeOf(r).ExtendStored(ctx, e.Name, e.Size, nil, false)
+	}
+	if err == nil {
+		s.noteCopy(ctx, r, e)
+	}
+	return err
 }
 
 // differences compares the files of a mirror with those that it is to have.
@@ -240,7 +276,7 @@ func (r *Recording) differences(has, wanted []storage.Entry) (lacking []storage.
 		size, there := sizes[e.Name]
 		delete(sizes, e.Name)
 		switch {
-		case there && size == e.Size && path.Base(e.Name) != timeline.FileName:
+		case there && size == e.Size && !isTimeline(e.Name):
 		case !there && !r.Apart && !r.inFolder(e.Name): // The operator has moved it, and the path may be another's now.
 		default:
 			lacking, bytes = append(lacking, e), bytes+e.Size
@@ -252,17 +288,15 @@ func (r *Recording) differences(has, wanted []storage.Entry) (lacking []storage.
 	return lacking, surplus, bytes
 }
 
-// openMirrored reads a file that the recording's node offers.
-func (s *Service) openMirrored(ctx context.Context, r *Recording, e storage.Entry) io.Reader {
-	f := &remoteFile{fetch: func(offset int64) (*piece, error) {
-		a, err := s.fetch(ctx, s.methods.mirrorFile, r.Node, &readRequest{r.project(), r.ID, position{e.Name, offset}})
-		if err == nil {
-			err = wait.Sleep(ctx, time.Duration(len(a.Data))*time.Second/mirrorBytesPerSecond)
-		}
+// fetchMirrored reads a piece of a file that the recording's node offers.
+func (s *Service) fetchMirrored(ctx context.Context, r *Recording, name string, offset int64) (*piece, error) {
+	a, err := askPiece(ctx, s.methods.mirrorFile, r.Node, &readRequest{r.project(), r.ID, position{name, offset}})
+	if err != nil || !r.Ended() && len(a.Data) < legPieceBytes { // The latest second of a leg waits for nothing.
 		return a, err
-	}}
-	f.SectionReader = io.NewSectionReader(f, 0, e.Size)
-	return f
+	}
+	return a, s.mirror.pace.Do(ctx, func() error {
+		return wait.Sleep(ctx, time.Duration(len(a.Data))*time.Second/mirrorBytesPerSecond)
+	})
 }
 
 // hold stores the entry of a mirror.
@@ -291,12 +325,14 @@ func (s *Service) yieldLocked(own *Recording, to mesh.NodeID) {
 // dropMirror deletes the files of a mirror, and then its entry.
 func (s *Service) dropMirror(ctx context.Context, h *Recording) error {
 	s.endTransfer(h.ID)
-	err := s.deleteApart(ctx, h)
-	if err == nil && !h.Apart {
-		err = s.purgeFiles(ctx, &purge{Recording: *h})
-	}
-	if err != nil {
-		return err
+	if !s.cfg.shared() {
+		err := s.deleteApart(ctx, h)
+		if err == nil && !h.Apart {
+			err = s.purgeFiles(ctx, &purge{Recording: *h})
+		}
+		if err != nil {
+			return err
+		}
 	}
 	s.mu.Lock()
 	s.forgetMirrorLocked(h.ID)
@@ -330,7 +366,7 @@ func (s *Service) purge(ctx context.Context, p *purge) error {
 		return s.dropMirror(ctx, h)
 	case p.User == "" && (!s.cfg.shared() || p.Recording.Apart || len(p.Recording.Mirrors) > 0):
 		return s.deleteApart(ctx, &p.Recording)
-	case h != nil && h.Apart, own != nil && own.Apart:
+	case !s.cfg.shared(), own != nil && own.Apart:
 		return s.purgeFiles(ctx, &apart)
 	}
 	return nil
@@ -369,7 +405,7 @@ func (s *Service) servable(in mesh.Project, id string) *Recording {
 func askKeepers[A any](
 	ctx context.Context, s *Service, r *Recording, ask func(mesh.NodeID) (A, error),
 ) (a A, err error) {
-	mirrored := r.hasMirror() && !s.cfg.shared()
+	mirrored := r.hasMirror()
 	err = fail(ErrUnavailable, "node %s has recording %s, and is down", r.Node, r.ID)
 	if !mirrored || !s.away(r.Node) {
 		a, err = ask(r.Node)

@@ -353,9 +353,13 @@ func TestEphemeralNodeMayStopOnceItsRecordingsAreMirrored(t *testing.T) {
 			m.net.Describe(id, func(info *mesh.NodeInfo) { info.Ephemeral = true })
 		}
 		m.net.Delay(100 * time.Millisecond)
+		end := m.refuseMirrors()
 		r := m.a.recordFor(time.Second, to("ada", "x.webm"))
-		require.True(t, m.a.HandingOver())
-		require.Eventually(t, func() bool { return !m.a.HandingOver() }, 20*time.Second, 20*time.Millisecond)
+		m.silence()
+		m.drain("a")
+		end()
+		require.Eventually(t, m.a.HandingOver, time.Second, 20*time.Millisecond)
+		require.Eventually(t, func() bool { return !m.a.HandingOver() }, time.Minute, 20*time.Millisecond)
 		require.EqualValues(t, "d", m.mirrorOfA(r.ID).id)
 	})
 }
@@ -377,5 +381,39 @@ func TestHLSOutlastsItsNode(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, "media", text)
 		}
+	})
+}
+
+func TestEphemeralMirrorHandsOnWhatItStandsInFor(t *testing.T) {
+	withFiles(t, "abcd", func(t *testing.T, m *testMesh, r Recording, want string) {
+		n := m.mirrorOfA(r.ID)
+		m.lose(m.a)
+		m.net.Describe(n.id, func(info *mesh.NodeInfo) { info.Ephemeral, info.Draining = true, true })
+		require.Eventually(t, n.HandingOver, time.Second, 20*time.Millisecond)
+		require.Eventually(t, func() bool { return !n.HandingOver() }, time.Minute, 20*time.Millisecond)
+		m.lose(n)
+		m.requireServed(r.ID, want)
+	})
+}
+
+func TestOldRecordingInASharedStorageOutlastsItsNodes(t *testing.T) {
+	inMeshOf(t, "abcde", nil, func(t *testing.T, m *testMesh) {
+		m.announceProtocol(2, "b", "c", "d", "e") // Release 0.4 has left no mirrors.
+		r := m.a.recordFor(time.Second, to("ada", "x.webm"))
+		m.silence()
+		want, err := m.a.content(r.ID, "x.webm")
+		require.NoError(t, err)
+		m.restartAfter(remembered + time.Hour)
+		for range 2 {
+			require.Zero(t, m.onlyCopies())
+			m.lose(m.nodes[m.running()[0].find(r.ID).Node])
+			m.requireServed(r.ID, want)
+			time.Sleep(healed)
+		}
+		m.cfg.Keep = remembered
+		m.restartAfter(time.Minute)
+		m.start("a", m.nodes["a"].dir)
+		time.Sleep(time.Minute)
+		m.requireGone(r.ID)
 	})
 }

@@ -19,6 +19,7 @@ import (
 //	the mirror is lost or behind       │ the recording's node sends it, to another node after five minutes
 //	the recording's node has lost it   │ the mirror adopts it, after five minutes if that node is gone
 //	two nodes list it                  │ the earlier edition becomes the mirror of the later
+//	the mirror is of a running leg     │ it stays until the recording has a whole one, or nobody knows that
 
 const (
 	mirrorInterval = 30 * time.Second
@@ -59,6 +60,8 @@ type holding struct {
 	Own     bool      `json:",omitempty"`
 	Wanted  bool      `json:",omitempty"` // It is its own, and the node that asks is among its mirrors.
 	Safe    bool      `json:",omitempty"` // It is its own, and has a whole mirror.
+	Open    bool      `json:",omitempty"` // It is its own, and has not ended.
+	Awaits  bool      `json:",omitempty"` // It lacks a leg that the node that asks may have.
 }
 
 type (
@@ -72,9 +75,11 @@ func (s *Service) answerHoldings(ctx context.Context, peer mesh.NodeID, q *holdi
 	for _, id := range q.IDs {
 		s.mu.Lock()
 		known := s.records.Get(id)
-		stored := cmp.Or(s.ended[id], s.mirror.held[id])
-		r := cmp.Or(stored, s.ownLocked(id), known)
-		own := s.ended[id] != nil
+		stored, own := s.ended[id], s.ended[id] != nil
+		if h := s.mirror.held[id]; h != nil && h.Ended() && s.ownLocked(id) == nil {
+			stored = h
+		}
+		r, open := cmp.Or(stored, s.ownLocked(id), known), !own && s.ownLocked(id) != nil
 		safe := own && !s.lacksMirrorLocked(r)
 		s.mu.Unlock()
 		if r != nil {
@@ -82,7 +87,7 @@ func (s *Service) answerHoldings(ctx context.Context, peer mesh.NodeID, q *holdi
 			all[id] = holding{
 				Deleted: known.deleted(), Edition: r.edition(), EndedAt: r.EndedAt, LastLeg: max(r.Leg, known.Leg),
 				Files: stored != nil && s.hasFiles(ctx, r), Own: own, Safe: safe,
-				Wanted: own && slices.Contains(r.Mirrors, peer),
+				Wanted: own && slices.Contains(r.Mirrors, peer), Open: open, Awaits: r.awaits(peer),
 			}
 		}
 	}
@@ -120,7 +125,7 @@ func (s *Service) nodeChanged(change cluster.Change) {
 func (s *Service) reviewMirrors(ctx context.Context) {
 	goneSince, reviewedAll := map[mesh.NodeID]time.Time{}, time.Now()
 	awaited := func(node mesh.NodeID) bool {
-		if !s.away(node) {
+		if !s.away(node) || s.leavesForGood() {
 			return false
 		}
 		if goneSince[node].IsZero() {
@@ -185,7 +190,7 @@ func (s *Service) dueForReview(all bool) (due []subject, changed map[mesh.NodeID
 		if slices.ContainsFunc(r.partners(), func(node mesh.NodeID) bool { return changed[node] }) {
 			c.settled = false
 		}
-		busy := s.mirror.transfers[r.ID] != nil || s.mirror.offer != nil && s.mirror.offer.r.ID == r.ID
+		busy := s.mirror.transfers[r.ID] != nil || s.mirror.offers[r.ID] != nil
 		if r.vetted, r.partner = c.vetted, c.partner; !busy && (all || !c.settled) {
 			due = append(due, r)
 		}
@@ -195,8 +200,10 @@ func (s *Service) dueForReview(all bool) (due []subject, changed map[mesh.NodeID
 			add(subject{Recording: r, own: true})
 		}
 	}
-	for _, h := range s.mirror.held {
-		add(subject{Recording: h})
+	for id, h := range s.mirror.held {
+		if known := s.records.Get(id); s.ownLocked(id) == nil && (h.Ended() || known == nil || known.Ended()) {
+			add(subject{Recording: h})
+		}
 	}
 	return due, changed
 }
@@ -289,6 +296,10 @@ func (s *Service) decide(ctx context.Context, due []subject, awaited func(mesh.N
 				continue
 			}
 		}
+		if v.step == stepAdopt && s.cfg.shared() && !s.readsFilesOf(ctx, r.Recording) {
+			s.ifUnchanged(r, func(c *check) { c.settled = true }) // until the next review of all
+			continue
+		}
 		if v.step == stepSend {
 			errands = append(errands, errand{r.Recording, v.nodes})
 		}
@@ -324,6 +335,8 @@ func judge(r subject, self mesh.NodeID, hasFiles bool, others survey, awaited fu
 		keepers     []mesh.NodeID // of the same files, the latest edition first
 		owner       mesh.NodeID   // the first of them that lists it
 		endedAgain  bool
+		needed      bool // A node has yet to make the outputs, and may read these legs for that.
+		safe        bool
 		lastLeg, me = r.Leg, r.edition()
 	)
 	for node, h := range others {
@@ -333,6 +346,7 @@ func judge(r subject, self mesh.NodeID, hasFiles bool, others survey, awaited fu
 		} else if same && h.Files {
 			keepers = append(keepers, node)
 		}
+		needed, safe = needed || h.Open && h.Edition.Leg >= r.Leg || h.Awaits && !same, safe || h.Safe && h.Files
 		endedAgain, lastLeg = endedAgain || !same && h.Edition.Leg > r.Leg, max(lastLeg, h.LastLeg)
 	}
 	ahead := func(a edition, ofA mesh.NodeID, b edition, ofB mesh.NodeID) bool {
@@ -358,6 +372,10 @@ func judge(r subject, self mesh.NodeID, hasFiles bool, others survey, awaited fu
 	case r.own:
 		return verdict{step: stepSend, nodes: keepers}
 
+	case needed && owner == "", !r.Ended() && !safe && len(others) > 0:
+		return verdict{step: stepAwait}
+	case !r.Ended() && safe:
+		return verdict{step: stepDrop}
 	case owner != "" && (!hasFiles || !me.after(o.Edition)) && !o.Wanted && o.Safe, endedAgain && owner == "" && r.Apart:
 		return verdict{step: stepDrop}
 	case owner != "" && (!hasFiles || !me.after(o.Edition)):
@@ -445,7 +463,8 @@ func (s *Service) adoptNow(ctx context.Context, selected func(*Recording) bool) 
 func (s *Service) measure(ctx context.Context, due []subject) {
 	for _, r := range due {
 		needed := false
-		if s.ifUnchanged(r, func(c *check) { needed = !c.measured && !c.settled }); !needed {
+		s.ifUnchanged(r, func(c *check) { needed = !c.measured && !c.settled })
+		if !needed || !r.Ended() || s.cfg.shared() {
 			continue
 		}
 		files, err := s.filesOf(ctx, r.Recording)

@@ -34,11 +34,8 @@ type offer struct {
 	names map[string]bool
 }
 
-// OnlyCopies returns how many ended recordings no other live node has the files of, and their size.
+// OnlyCopies returns how many ended recordings no other live node has, and the size of their files on this one.
 func (s *Service) OnlyCopies() (recordings int, bytes int64) {
-	if s.cfg.shared() {
-		return 0, 0
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, r := range s.ended {
@@ -63,9 +60,13 @@ func (s *Service) lacksMirrorLocked(r *Recording) bool {
 
 // awaitsMirrorsLocked reports whether this node's disk ends with it, and has a recording that another node could save.
 func (s *Service) awaitsMirrorsLocked() bool {
-	ephemeral := func(m mesh.NodeInfo) bool { return m.ID == s.self && m.Ephemeral }
-	if s.cfg.shared() || !slices.ContainsFunc(s.cluster.Members(), ephemeral) {
+	if !s.leavesForGood() {
 		return false
+	}
+	for id, h := range s.mirror.held { // The next review adopts these.
+		if s.standsInLocked(id) != nil && len(s.mirrorCandidates(h)) > 0 {
+			return true
+		}
 	}
 	for _, r := range s.ended {
 		if s.lacksMirrorLocked(r) && len(s.mirrorCandidates(r)) > 0 {
@@ -73,6 +74,13 @@ func (s *Service) awaitsMirrorsLocked() bool {
 		}
 	}
 	return false
+}
+
+// leavesForGood reports whether this node drains, and its disk ends with it.
+func (s *Service) leavesForGood() bool {
+	return slices.ContainsFunc(s.cluster.Members(), func(m mesh.NodeInfo) bool {
+		return m.ID == s.self && m.Ephemeral && m.Draining
+	})
 }
 
 // pinsOf returns the regions of a recording's room, and those that its project has now.
@@ -165,7 +173,7 @@ func (s *Service) giveMirror(ctx context.Context, e errand) (err error) {
 		s.mu.Lock()
 		refuses := s.mirror.refusals[node] >= maxRefusals
 		s.mu.Unlock()
-		if refuses || slices.Contains(tried, node) || len(tried) == mirrorTries {
+		if refuses || r.awaits(node) || slices.Contains(tried, node) || len(tried) == mirrorTries {
 			continue
 		}
 		if tried, err = append(tried, node), s.sendMirror(ctx, r.ID, node); err == nil {
@@ -188,43 +196,68 @@ func (s *Service) sendMirror(ctx context.Context, id string, node mesh.NodeID) e
 		return err
 	}
 	// The node is noted first, so that a deletion reaches whatever it gets.
-	r := s.amend(id, func(r *Recording) {
-		if !slices.Contains(r.Mirrors, node) {
-			r.Mirrors = append(slices.Clip(r.Mirrors), node)
-		}
-	})
+	r := s.amend(id, func(r *Recording) { r.noteMirror(node) })
 	if r == nil {
 		return nil
 	}
 	if err := s.store(id); err != nil {
 		return err
 	}
-	files, err := s.wholeFilesOf(ctx, r)
-	if err != nil {
-		return errors.New(causeOf(err))
-	} else if len(files) == 0 && !r.Emptied {
-		return errors.New("its files are missing")
+	if err := s.sendEnded(ctx, r, node); err != nil {
+		return err
 	}
-	o := &offer{r, node, make(map[string]bool, len(files))}
-	for _, e := range files {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now := s.ended[id]; now != nil && now.edition() == r.edition() {
+		s.mirror.checks[id] = &check{vetted: true, settled: true, partner: node}
+	}
+	return nil
+}
+
+func (r *Recording) noteMirror(node mesh.NodeID) {
+	if !slices.Contains(r.Mirrors, node) {
+		r.Mirrors = append(slices.Clip(r.Mirrors), node)
+	}
+}
+
+// sendEnded returns when a node has a whole mirror.
+func (s *Service) sendEnded(ctx context.Context, r *Recording, node mesh.NodeID) (err error) {
+	q := mirrorRequest{Recording: r.withoutSecrets()}
+	q.Recording.Announcing, q.Recording.Awaited = false, r.Awaited // Whoever adopts the recording mends it.
+	if !s.cfg.shared() {
+		if q.Files, err = s.wholeFilesOf(ctx, r); err != nil {
+			return errors.New(causeOf(err))
+		} else if len(q.Files) == 0 && !r.Emptied {
+			return errors.New("its files are missing")
+		}
+	}
+	return s.offerFiles(ctx, r, node, &q)
+}
+
+// offerFiles lets a node read the files of a request until it has answered that.
+func (s *Service) offerFiles(ctx context.Context, r *Recording, node mesh.NodeID, q *mirrorRequest) error {
+	o := &offer{r, node, make(map[string]bool, len(q.Files))}
+	for _, e := range q.Files {
 		o.names[e.Name] = true
 	}
 	s.mu.Lock()
-	s.mirror.offer = o
+	s.mirror.offers[r.ID] = o
 	s.mu.Unlock()
-	q := mirrorRequest{Recording: r.withoutSecrets(), Files: files}
-	q.Recording.Announcing, q.Recording.Awaited = false, r.Awaited // Whoever adopts the recording mends it.
-	err = s.rotation.copying.Do(ctx, func() error {
-		_, err := s.methods.mirror.Call(ctx, node, &q)
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.mirror.offers[r.ID] == o {
+			delete(s.mirror.offers, r.ID)
+		}
+	}()
+	call := func() error {
+		_, err := s.methods.mirror.Call(ctx, node, q)
 		return err
-	})
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.mirror.offer = nil
-	if now := s.ended[id]; err == nil && now != nil && now.edition() == r.edition() {
-		s.mirror.checks[id] = &check{vetted: true, settled: true, partner: node}
 	}
-	return err
+	if s.storage.OldKey == "" || q.Growth.Further { // No file of the request is rewritten.
+		return call()
+	}
+	return s.rotation.copying.Do(ctx, call)
 }
 
 // wholeFilesOf is filesOf after it has ended the files that a crash has left growing.
@@ -241,9 +274,9 @@ func (s *Service) wholeFilesOf(ctx context.Context, r *Recording) ([]storage.Ent
 
 func (s *Service) readMirrorFile(ctx context.Context, peer mesh.NodeID, q *readRequest) (*piece, error) {
 	s.mu.Lock()
-	o := s.mirror.offer
+	o := s.mirror.offers[q.ID]
 	s.mu.Unlock()
-	if o == nil || o.to != peer || o.r.ID != q.ID || !o.names[q.Read.Name] {
+	if o == nil || o.to != peer || !o.names[q.Read.Name] {
 		return &piece{Problem: fail(ErrNotFound, "the file is not offered")}, nil
 	}
 	data, size, err := s.storeOf(o.r).ReadStored(ctx, q.Read.Name, q.Read.Offset, legPieceBytes)
@@ -259,7 +292,7 @@ func (s *Service) dropMirrors(ctx context.Context, id string, selected func(mesh
 	r := cmp.Or(s.ended[id], new(Recording))
 	s.mu.Unlock()
 	for _, node := range r.Mirrors {
-		if !selected(node) || s.away(node) {
+		if !selected(node) || s.away(node) || r.awaits(node) {
 			continue
 		}
 		q := &mirrorRequest{Recording: r.withoutSecrets(), Drop: true}
@@ -287,7 +320,7 @@ func (s *Service) amend(id string, change func(*Recording)) *Recording {
 
 // revise has the mirrors of an own recording follow a change of its files, also those that are away now.
 func (s *Service) revise(ctx context.Context, r *Recording) {
-	if s.cfg.shared() || !r.hasMirror() {
+	if !r.hasMirror() {
 		return
 	}
 	emptied := !s.hasFiles(ctx, r)

@@ -218,6 +218,12 @@ func (s *Service) fetch(
 	case <-ctx.Done():
 		return nil, fail(ErrUnavailable, "%v", ctx.Err())
 	}
+	return askPiece(ctx, m, node, q)
+}
+
+func askPiece(
+	ctx context.Context, m *cluster.Method[readRequest, piece], node mesh.NodeID, q *readRequest,
+) (*piece, error) {
 	a, err := m.Call(ctx, node, q)
 	if err != nil {
 		return nil, unreachable(err)

@@ -79,8 +79,8 @@ type Recording struct {
 	// FilesAt has, in a tombstone, the other nodes whose disks may have something of the recording.
 	FilesAt []mesh.NodeID `json:",omitempty"`
 
-	// These are for an ended recording without a shared storage (mirror.go). They change without a new Version.
-	Mirrors   []mesh.NodeID `json:",omitempty"` // the other nodes whose disks may have its files
+	// These are for its mirrors (mirror.go). After the end they change without a new Version.
+	Mirrors   []mesh.NodeID `json:",omitempty"` // the nodes that may have one
 	Revision  int           `json:",omitempty"` // grows with each change of its files
 	Adoptions int           `json:",omitempty"` // legs that only mark a change of Node, and are not in Earlier
 	Emptied   bool          `json:",omitempty"` // it has no files, on purpose

@@ -116,7 +116,7 @@ func (s *Service) changedLocked(from mesh.NodeID, r, old *Recording) {
 		s.purgeSoonLocked(before)
 	}
 	adopted := own != nil && own.hasMirror() && own.EndedAt.Equal(r.EndedAt) && r.Node != s.self && !r.deleted()
-	if adopted && !s.cfg.shared() {
+	if adopted {
 		s.yieldLocked(own, r.Node)
 	}
 	s.releaseLocked(r.ID)
@@ -153,7 +153,7 @@ func (s *Service) releaseLocked(id string) {
 // its files in buckets of requests.
 func (s *Service) indexLocked(id string) {
 	var keys []string
-	if r := cmp.Or(s.ownLocked(id), s.mirror.held[id]); r != nil {
+	if r := cmp.Or(s.ownLocked(id), s.mirror.held[id]); r != nil && (r.Ended() || !r.Partial) {
 		keys = []string{r.ID, string(r.Request.Room)}
 		for i := range r.Request.Job.Outputs {
 			keys = append(keys, r.bucketKeys(i)...)

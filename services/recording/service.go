@@ -97,9 +97,8 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 	s.spool.Renew(s.storage)
 	service := c.Service("recording", limits)
 	s.methods, s.records, s.index = s.newMethods(service), s.newRecords(service), cluster.NewIndex(service, "index", maxKeys)
-	if s.restore(); !cfg.shared() {
-		c.Subscribe(s.nodeChanged)
-	}
+	s.restore()
+	c.Subscribe(s.nodeChanged)
 	s.metrics = newMetrics(reg, s)
 	return s, nil
 }
@@ -127,10 +126,8 @@ func (s *Service) Run(ctx context.Context) error {
 	s.wg.Go(func() { s.mendAll(ctx) })
 	s.wg.Go(func() { s.shedAll(ctx) })
 	s.wg.Go(func() { s.discardTransient(ctx) })
-	if !s.cfg.shared() {
-		s.wg.Go(func() { s.reviewMirrors(ctx) })
-		s.wg.Go(func() { s.sendMirrors(ctx) })
-	}
+	s.wg.Go(func() { s.reviewMirrors(ctx) })
+	s.wg.Go(func() { s.sendMirrors(ctx) })
 	if s.storage.OldKey != "" {
 		s.wg.Go(func() { s.rekeyAll(ctx) })
 	}

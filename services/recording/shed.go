@@ -49,11 +49,12 @@ func (r *Recording) Sources() SourcesState {
 // shedder returns the function that decides about the sources of a recording once that is concluded. That function
 // may be called with Service.mu held.
 func (s *Service) shedder(r *Recording) func(*Recording) {
-	nodes := slices.Compact(slices.Sorted(slices.Values(append(slices.Clip(s.nodesOfLegs(r)), s.self))))
+	nodes := append(s.nodesOfLegs(r), s.self)
 	outputsOnly := s.rulesOf(r.project()).OutputsOnly
 	return func(r *Recording) {
 		if (outputsOnly || r.wroteToABucket() && !r.storesOutputs()) && r.delivered() {
-			r.Sheds, r.SourcesAt = true, nodes
+			r.Sheds = true
+			r.SourcesAt = slices.Compact(slices.Sorted(slices.Values(slices.Concat(nodes, s.mirrorsOfLegs(r)))))
 		}
 	}
 }

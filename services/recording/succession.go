@@ -46,7 +46,8 @@ func (s *Service) recordersWithout(pin mesh.Pin, node mesh.NodeID) (all []mesh.N
 // heir returns the node that goes on if the recording's node fails, or "". To finish a recording, a node has to read its files, if it has any.
 func (s *Service) heir(r *Recording) mesh.NodeID {
 	nodes := s.recordersWithout(r.Regions, r.Node)
-	if len(nodes) == 0 || !r.Records() && !r.StartedAt.IsZero() && !s.cfg.shared() {
+	readable := r.StartedAt.IsZero() || s.cfg.shared() || !r.Ended() && len(r.Mirrors) > 0
+	if len(nodes) == 0 || !r.Records() && !readable {
 		return ""
 	}
 	return cluster.HomesAmong(nodes, string(r.Request.Room), 1)[0]
@@ -54,10 +55,14 @@ func (s *Service) heir(r *Recording) mesh.NodeID {
 
 // readers returns the nodes beside the homes of its room that get a recording. The heir is one, so that it watches the recording's node.
 func (s *Service) readers(r *Recording) []mesh.NodeID {
-	if heir := s.heir(r); heir != "" {
-		return []mesh.NodeID{heir}
+	var nodes []mesh.NodeID
+	if r.Ended() {
+		nodes = slices.Clip(r.Mirrors) // Its former node may be among them.
 	}
-	return r.Mirrors // Its former node may be among them.
+	if heir := s.heir(r); heir != "" && !slices.Contains(nodes, heir) {
+		nodes = append(nodes, heir)
+	}
+	return nodes
 }
 
 // successor is heir for the cluster. A recording that has none stays where it is.

@@ -12,6 +12,6 @@ type Config struct {
 	Deadline  time.Duration // of the drain before a shutdown
 	Ephemeral bool          // the node's disk ends with it
 	NoMoves   bool          // the Mover leaves clients where they are
-	// DatabaseDir and RecordingsDir have the data that a drain does not move.
-	DatabaseDir, RecordingsDir string
+	// DatabaseDir and DataDir have the data that a drain does not move.
+	DatabaseDir, DataDir string
 }

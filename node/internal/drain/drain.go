@@ -106,7 +106,7 @@ func (d *Drainer) unmovedData() string {
 		what = append(what, "the calls database (in "+d.cfg.DatabaseDir+"; without this node, only connected devices ring)")
 	}
 	if n, _ := d.deps.Recordings.OnlyCopies(); n > 0 {
-		what = append(what, fmt.Sprintf("%d of the recordings (in %s)", n, d.cfg.RecordingsDir))
+		what = append(what, fmt.Sprintf("%d of the recordings (in %s)", n, d.cfg.DataDir))
 	}
 	if len(what) == 0 {
 		return ""

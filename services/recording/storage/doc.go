@@ -12,7 +12,7 @@
 // the process is killed, the next Run finishes it. If the machine is lost, Store.Salvage makes whole files of what has arrived.
 //
 // Whole files: Store.Put, Store.PutCached, Store.Create, Store.BeginningWith, Store.Remove.
-// Copies that stay encrypted: Store.OpenStored, Store.ReadStored, Store.PutStored.
+// Copies that stay encrypted: Store.OpenStored, Store.ReadStored, Store.PutStored, Store.ExtendStored.
 // Replacing the key: Store.NeedsOldKey, Store.Rekey.
 //
 // Readers: Open, Store.Below, Store.List, Store.Open. To read a growing file, call File.Refresh, which

@@ -2,7 +2,9 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"io"
+	"os"
 )
 
 // This file copies files without decrypting them.
@@ -29,6 +31,33 @@ func (s *Store) PutStored(ctx context.Context, name string, r io.Reader, size in
 		return err
 	}
 	return s.backend.put(ctx, name, r, size, "")
+}
+
+// ExtendStored adds bytes that ReadStored has returned to the copy of a file, which has all before the offset.
+// The copy is growing until a call says otherwise. Only a folder can do this.
+func (s *Store) ExtendStored(ctx context.Context, name string, offset int64, data []byte, growing bool) error {
+	d, ok := s.backend.(*folder)
+	if !ok {
+		return errors.ErrUnsupported
+	} else if err := CheckName(name); err != nil {
+		return err
+	}
+	return d.inRoot(ctx, true, func(root *os.Root) error {
+		if err := root.MkdirAll(marker(name), folderMode); err != nil {
+			return err
+		}
+		fd, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE, fileMode)
+		if err != nil {
+			return err
+		}
+		if _, err = (reservedWriter{io.NewOffsetWriter(fd, offset), d.reserve}).Write(data); err == nil && !growing {
+			err = fd.Sync()
+		}
+		if err = errors.Join(err, fd.Close()); err != nil || growing {
+			return err
+		}
+		return root.RemoveAll(marker(name))
+	})
 }
 
 // ReadStored returns at most so many of the bytes that OpenStored would give from an offset on, and the size of all.

@@ -3,10 +3,13 @@ package hls
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"maps"
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/meridian-sfu/meridian/services/recording/storage"
 )
 
 // This file makes one broadcast of the runs that nodes have published on their own disks.
@@ -23,6 +26,40 @@ func CopyName(name, node string) (_ string, changes bool) {
 		return name, false
 	}
 	return "", false
+}
+
+// Progress is what a node has published since some segment.
+type Progress struct {
+	Files []string // paths of the segments, and of their initialization sections
+	State []byte   // names no later segment; a successor needs it at StateOf
+	Next  int      // the index after the last segment
+}
+
+// ProgressSince reads what has been published in a directory from the segment with an index on.
+func ProgressSince(ctx context.Context, store *storage.Store, directory string, index int) (Progress, error) {
+	p := Publisher{place: Place{Store: store, Directory: directory}}
+	if err := p.load(ctx); err != nil || p.Next() <= index {
+		return Progress{Next: index}, err
+	}
+	var files []string
+	for rendition := range p.state.Stats {
+		for _, r := range p.state.Runs {
+			if r.First >= index {
+				files = append(files, path.Join(directory, initName(rendition, r.ID)))
+			}
+			for i := max(index, r.First); i < r.First+r.Count; i++ {
+				files = append(files, path.Join(directory, segmentName(rendition, r.ID, i)))
+			}
+		}
+	}
+	text, err := json.Marshal(p.state)
+	return Progress{files, text, p.Next()}, err
+}
+
+// StateOf returns the path at which other nodes store the state of a node's directory.
+func StateOf(directory, node string) string {
+	name, _ := CopyName(stateFile, node)
+	return path.Join(directory, name)
 }
 
 // withOtherDisks returns a state with the runs that were copied from other nodes. Where two overlap, the later
