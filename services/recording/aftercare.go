@@ -124,10 +124,6 @@ func (s *Service) hasLiveMirror(ctx context.Context, r *Recording) bool {
 
 // readsFilesOf reports whether this node sees what the shared storage has to have of another node's recording.
 func (s *Service) readsFilesOf(ctx context.Context, r *Recording) bool {
-	if !r.Sheds {
-		files, _ := s.storeOf(r).List(ctx, r.ID+"/")
-		return len(files) > 0
-	}
-	files, _ := s.filesOf(ctx, r)
-	return len(files) > 0 || !r.storesOutputs()
+	files, _ := s.sampleOf(ctx, r)
+	return len(files) > 0 || r.Sheds && !r.storesOutputs()
 }

@@ -31,17 +31,17 @@ const (
 
 // growth is the part of a mirrorRequest for a recording that has not ended.
 type growth struct {
-	Further bool              `json:",omitempty"` // The mirror has to have the files of the leg's earlier requests.
-	Bytes   int64             `json:",omitempty"` // of all these files
+	Further bool              `json:",omitempty"` // The mirror has to have the files of the leg's former requests.
+	Earlier bool              `json:",omitempty"` // The files are those of earlier legs.
+	Bytes   int64             `json:",omitempty"` // of the mirror
 	States  map[string][]byte `json:",omitempty"` // of HLS, by the names of their copies
 }
 
-// follower sends a job's files to a mirror. Its fields belong to its goroutine, until done is closed.
+// follower sends a job's files to a mirror. Its fields belong to its goroutine, until that is stopped.
 type follower struct {
 	job  *job
 	wake chan struct{}
-	stop func()
-	done chan struct{}
+	stop func() // also waits
 
 	inherited []mesh.NodeID // the mirrors of earlier legs
 	node      mesh.NodeID
@@ -49,10 +49,10 @@ type follower struct {
 	refusedAt map[mesh.NodeID]time.Time
 	logged    logonce.Latest
 
-	sent      map[string]storage.Entry // nil until the node has all earlier legs that this one had
-	bytes     int64                    // of sent
-	arrivals  int64                    // of earlier legs, when sent was begun
-	published map[string]int           // by directory of HLS, the index after the last segment that was sent
+	sent        map[string]storage.Entry // of the leg; nil before the node's first request, and after an error
+	bytes       int64                    // of sent
+	published   map[string]int           // by directory of HLS, the index after the last segment that was sent
+	stopEarlier func()                   // ends the sending of earlier legs, and waits; may be nil
 }
 
 func (j *job) newFollower() *follower {
@@ -62,17 +62,35 @@ func (j *job) newFollower() *follower {
 	}
 }
 
+// start runs a function beside the job, and returns one that ends it and waits.
+func (j *job) start(ctx context.Context, run func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	j.wg.Go(func() { defer close(done); run(ctx) })
+	return func() { cancel(); <-done }
+}
+
 // follow begins to mirror the job's files, for as long as the recording is the job's.
 func (j *job) follow(ctx context.Context) {
 	f := j.newFollower()
-	ctx, f.stop = context.WithCancel(ctx)
-	f.done, j.follower = make(chan struct{}), f
-	j.wg.Go(func() {
-		defer close(f.done)
+	j.follower, f.stop = f, j.start(ctx, func(ctx context.Context) {
+		defer f.endEarlier()
 		for wait.ForWake(ctx, followInterval, f.wake) {
-			f.try(ctx, f.sendGrowth)
+			if !f.try(ctx, f.sendGrowth) {
+				f.endEarlier()
+			} else if r, _ := j.state(); r.Leg > 1 && f.stopEarlier == nil {
+				node := f.node
+				f.stopEarlier = j.start(ctx, func(ctx context.Context) { j.mirrorEarlier(ctx, r, node) })
+			}
 		}
 	})
+}
+
+func (f *follower) endEarlier() {
+	if f.stopEarlier != nil {
+		f.stopEarlier()
+	}
+	f.stopEarlier = nil
 }
 
 // hurry sends what is new at once. f may be nil.
@@ -85,20 +103,19 @@ func (f *follower) hurry() {
 // mirrorEnd returns when another node has the recording as end is about to leave it, or none takes it.
 func (j *job) mirrorEnd(ctx context.Context, end func(*Recording)) {
 	f := j.follower
-	if r, _ := j.state(); !r.lasts() {
+	if r, _ := j.state(); !r.lasts() || !r.storesMedia() {
 		return
 	} else if f == nil {
 		f = j.newFollower()
 	} else {
 		f.stop()
-		<-f.done
 		f.try(ctx, f.sendGrowth) // Files that have ended since are not copied again.
 	}
 	for range mirrorTries {
-		f.failures = maxRefusals - 1
 		if f.try(ctx, func(ctx context.Context, r *Recording) error {
 			ended := *r
 			end(&ended)
+			f.failures = maxRefusals // Each node has one try.
 			return j.s.sendEnded(ctx, &ended, f.node)
 		}) {
 			return
@@ -113,12 +130,14 @@ func (f *follower) try(ctx context.Context, send func(context.Context, *Recordin
 		return false
 	}
 	err := send(ctx, r)
-	if err == nil || ctx.Err() != nil {
+	if err == nil {
 		f.failures = 0
-		return err == nil
+		return true
 	}
-	f.sent = nil
-	if f.failures++; f.failures >= maxRefusals {
+	if f.sent = nil; ctx.Err() != nil {
+		return false
+	}
+	if f.failures++; f.failures >= maxRefusals || errors.Is(err, errStalled) {
 		if f.refusedAt[f.node] = time.Now(); f.logged.IsNew(err) {
 			f.job.log.Warn("a recording has no copy on another node yet", "err", err)
 		}
@@ -142,6 +161,7 @@ func (f *follower) choose() *Recording {
 	} else if slices.Contains(nodes, f.node) {
 		return r
 	}
+	f.endEarlier()
 	former := slices.IndexFunc(nodes, func(node mesh.NodeID) bool { return slices.Contains(r.Mirrors, node) })
 	f.node, f.failures, f.sent = nodes[max(0, former)], 0, nil
 	r = j.update(func(r *Recording) { r.noteMirror(f.node) }) // first, so that a deletion reaches whatever it gets
@@ -149,33 +169,36 @@ func (f *follower) choose() *Recording {
 	return r
 }
 
-// sendGrowth sends what has changed since the latest request.
-func (f *follower) sendGrowth(ctx context.Context, r *Recording) error {
-	s, arrivals := f.job.s, f.job.earlier.arrivals.Load()
-	q := mirrorRequest{Recording: Recording{
+// growthOf begins a request, which names nobody who is recorded.
+func growthOf(r *Recording, g growth) *mirrorRequest {
+	return &mirrorRequest{Growth: g, Recording: Recording{
 		ID: r.ID, Request: Request{Room: r.Request.Room}, Regions: r.Regions, Node: r.Node, Leg: r.Leg,
 		StartedAt: r.StartedAt,
 	}}
-	folders := []string{path.Join(r.ID, r.legName())}
-	if q.Growth.Further = f.sent != nil && f.arrivals == arrivals; !q.Growth.Further {
-		folders = []string{r.ID, path.Join(hlsFolder, r.ID)}
-		f.sent, f.bytes, f.arrivals, f.published = map[string]storage.Entry{}, 0, arrivals, map[string]int{}
+}
+
+// sendGrowth sends what has changed in the leg since the latest request.
+func (f *follower) sendGrowth(ctx context.Context, r *Recording) error {
+	s, q := f.job.s, growthOf(r, growth{Further: f.sent != nil})
+	if f.sent == nil {
+		f.sent, f.bytes, f.published = map[string]storage.Entry{}, 0, map[string]int{}
 	}
-	segments, err := f.newSegments(ctx, r, &q.Growth)
-	if q.Growth.Further {
-		folders = append(folders, segments...)
+	names, err := f.newSegments(ctx, r, &q.Growth)
+	for _, name := range append(names, path.Join(r.ID, r.legName())) {
+		files, problem := s.storeOf(r).List(ctx, name)
+		if err = cmp.Or(err, problem); err != nil {
+			return errors.New(causeOf(err))
+		}
+		for _, e := range files {
+			if had := f.sent[e.Name]; had != e {
+				q.Files, f.sent[e.Name], f.bytes = append(q.Files, e), e, f.bytes+e.Size-had.Size
+			}
+		}
 	}
-	for i := 0; i < len(folders) && err == nil; i++ {
-		var files []storage.Entry
-		files, err = s.storeOf(r).List(ctx, folders[i])
-		q.Files = append(q.Files, f.changed(r, files)...)
-	}
-	if q.Growth.Bytes = f.bytes; err != nil {
-		return errors.New(causeOf(err))
-	} else if len(q.Files) == 0 && q.Growth.Further {
+	if q.Growth.Bytes = f.bytes; len(q.Files) == 0 && q.Growth.Further {
 		return nil
 	}
-	return s.offerFiles(ctx, r, f.node, &q)
+	return s.offerFiles(ctx, r, f.node, q)
 }
 
 // newSegments returns the files of HLS since the latest request, and adds the states that name them.
@@ -196,19 +219,41 @@ func (f *follower) newSegments(ctx context.Context, r *Recording, g *growth) (na
 	return names, nil
 }
 
-// changed returns the files of legs that the mirror has yet to get, and notes them as sent.
-func (f *follower) changed(r *Recording, files []storage.Entry) []storage.Entry {
-	return slices.DeleteFunc(files, func(e storage.Entry) bool {
-		if _, isState := copyName(e.Name, r.Node); isState || !r.hasLegFile(e.Name) || f.sent[e.Name] == e {
-			return true
+// mirrorEarlier sends the earlier legs to a node whenever some of them have come, until ctx ends.
+func (j *job) mirrorEarlier(ctx context.Context, r *Recording, node mesh.NodeID) {
+	retries := wait.Backoff{Min: followInterval, Max: mirrorInterval}
+	for sent := int64(-1); wait.For(ctx, followInterval); {
+		arrivals := j.earlier.arrivals.Load()
+		if arrivals == sent {
+			continue
 		}
-		if e.Growing && !r.grows(e.Name) { // The spool has yet to end this node's leg before a restart.
-			f.arrivals = -1
-			return true
+		if err := j.s.sendEarlier(ctx, r, node); err != nil {
+			j.log.Debug("earlier legs not mirrored yet", "err", err)
+			retries.Wait(ctx)
+		} else {
+			sent = arrivals
 		}
-		f.sent[e.Name], f.bytes = e, f.bytes+e.Size-f.sent[e.Name].Size
-		return false
-	})
+	}
+}
+
+func (s *Service) sendEarlier(ctx context.Context, r *Recording, node mesh.NodeID) (later error) {
+	q := growthOf(r, growth{Further: true, Earlier: true})
+	for _, folder := range []string{r.ID, path.Join(hlsFolder, r.ID)} {
+		files, err := s.storeOf(r).List(ctx, folder)
+		if err != nil {
+			return errors.New(causeOf(err))
+		}
+		for _, e := range files {
+			switch _, isOwnState := copyName(e.Name, r.Node); {
+			case isOwnState || !r.hasLegFile(e.Name) || r.grows(e.Name):
+			case e.Growing:
+				later = errors.New("the spool has yet to end this node's leg before its restart")
+			default:
+				q.Files, q.Growth.Bytes = append(q.Files, e), q.Growth.Bytes+e.Size
+			}
+		}
+	}
+	return cmp.Or(s.offerFiles(ctx, r, node, q), later)
 }
 
 // grows reports whether a file is one of the recording's present leg. Its copies have the same bytes.
@@ -220,9 +265,11 @@ func (r *Recording) grows(name string) bool {
 func (s *Service) growMirror(ctx context.Context, q *mirrorRequest, former *Recording) error {
 	r := q.Recording.Placed(true)
 	r.Partial = true
-	known := former != nil && !former.Ended() && former.edition() == r.edition()
+	s.mu.Lock()
+	known := former != nil && !former.Ended() && former.edition() == r.edition() && s.checkLocked(r.ID).followed
+	s.mu.Unlock()
 	if q.Growth.Further && !known {
-		return errors.New("the node has lost its mirror")
+		return errors.New("the node has restarted")
 	}
 	err := s.checkRoom(0, q.Growth.Bytes)
 	if err == nil && !known {
@@ -231,12 +278,12 @@ func (s *Service) growMirror(ctx context.Context, q *mirrorRequest, former *Reco
 	if err != nil {
 		return err
 	}
-	for _, timelines := range []bool{false, true} { // What names files comes after them.
+	for _, last := range []bool{false, true} {
 		all, ctx := errgroup.WithContext(ctx)
 		all.SetLimit(filesAtOnce)
 		for _, e := range q.Files {
-			if isTimeline(e.Name) == timelines {
-				all.Go(func() error { return s.growFile(ctx, r, e) })
+			if namesFiles(e.Name) == last {
+				all.Go(func() error { return s.growFile(ctx, r, e, known) })
 			}
 		}
 		if err := all.Wait(); err != nil {
@@ -248,13 +295,20 @@ func (s *Service) growMirror(ctx context.Context, q *mirrorRequest, former *Reco
 			return notCopied(err)
 		}
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.checkLocked(r.ID).followed = true
 	return nil
 }
 
-func (s *Service) growFile(ctx context.Context, r *Recording, e storage.Entry) error {
+// growFile brings the copy of a file up to an entry. Unless it is trusted, a growing one is written over.
+func (s *Service) growFile(ctx context.Context, r *Recording, e storage.Entry, trusted bool) error {
 	store := s.storeOf(r)
 	found, err := store.List(ctx, e.Name)
 	had := first(found)
+	if had.Growing && !trusted {
+		had.Size = 0
+	}
 	if err != nil || had == e {
 		return err
 	} else if !r.grows(e.Name) {

@@ -3,6 +3,8 @@ package recording
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -96,6 +98,74 @@ func TestShortCopyOfALegGivesWayToTheWhole(t *testing.T) {
 		r := m.awaitReturnOfA(id)
 		require.Equal(t, Complete, r.State, r.Error)
 		require.Greater(t, m.soundOf(&r), 27*time.Second)
+	})
+}
+
+func TestShortCopyOfALegIsNotTakenForTheWhole(t *testing.T) {
+	inMeshOf(t, "abc", ownDisks, func(t *testing.T, m *testMesh) {
+		for range cap(m.a.composers) {
+			m.a.composers <- struct{}{}
+		}
+		id := m.b.record(ofAda())
+		time.Sleep(5 * time.Second)
+		end := m.refuseMirrors()
+		time.Sleep(20 * time.Second)
+		_, err := m.b.Stop(t.Context(), id)
+		require.NoError(t, err)
+		m.lose(m.a)
+		end()
+		m.start("a", t.TempDir())
+		require.Regexp(t, "lack the part from [456]s", m.b.end(id).Error)
+	})
+}
+
+func TestRunningLegDoesNotWaitForEarlierOnes(t *testing.T) {
+	inMeshOf(t, "abcd", ownDisks, func(t *testing.T, m *testMesh) {
+		id := m.b.record(ofAda())
+		time.Sleep(5 * time.Second)
+		large := strings.NewReader(strings.Repeat("x", 3*legPieceBytes))
+		require.NoError(t, m.a.root.Put(t.Context(), id+"/001-a/large.webm", large))
+		time.Sleep(2 * time.Second)
+		for _, n := range m.all() { // Each large piece takes for ever.
+			n.mirror.pace.Lock()
+			defer n.mirror.pace.Unlock()
+		}
+		m.lose(m.mirrorOfA(id))
+		m.drain("a")
+		time.Sleep(10 * time.Second)
+		last := m.nodes[m.a.find(id).Node]
+		require.Len(t, m.keepers("002-"+string(last.id)+"/timeline"), 2)
+	})
+}
+
+func TestEndDoesNotWaitLongForAMirrorThatHangs(t *testing.T) {
+	inMeshOf(t, "abc", ownDisks, func(t *testing.T, m *testMesh) {
+		id := m.b.record(ofAda())
+		time.Sleep(3 * time.Second)
+		n := m.mirrorOfA(id)
+		n.mirror.pace.Lock()
+		defer n.mirror.pace.Unlock()
+		require.Equal(t, Complete, m.b.end(id).State)
+		require.Len(t, m.keepers("out/ada"), 2)
+	})
+}
+
+func TestMirrorTrustsNoGrowingFileAfterItsRestart(t *testing.T) {
+	inMeshOf(t, "ab", ownDisks, func(t *testing.T, m *testMesh) {
+		id := m.a.record(ofAda())
+		time.Sleep(5 * time.Second)
+		crash(m.b)
+		tracks, _ := filepath.Glob(filepath.Join(m.b.dir, "own", mirrorsFolder, id, id, "*", "TR_*"))
+		require.Len(t, tracks, 1)
+		require.NoError(t, os.WriteFile(tracks[0], make([]byte, 500), 0o600))
+		m.start("b", m.b.dir)
+		time.Sleep(time.Minute)
+		m.a.end(id)
+		copied, err := os.ReadFile(tracks[0])
+		require.NoError(t, err)
+		original, err := os.ReadFile(filepath.Join(m.a.storage.Folder, id, "001-a", filepath.Base(tracks[0])))
+		require.NoError(t, err)
+		require.Equal(t, original, copied)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"time"
 
@@ -162,20 +163,32 @@ func (s *Service) outputFiles(ctx context.Context, r *Recording, output int) (al
 	return all, nil
 }
 
+// deleteSources deletes the tracks of a user, and those that have come without the part of a timeline that names them.
 func (s *Service) deleteSources(ctx context.Context, r *Recording, user string) error {
-	legs, err := s.timelines(ctx, r)
-	if err != nil {
+	names, err := s.legFilesOf(ctx, r)
+	legs, problem := s.timelines(ctx, r)
+	if err = cmp.Or(err, problem); err != nil {
 		return err
 	}
+	ofOthers := map[string]bool{}
 	for _, e := range timeline.Merge(slices.Collect(maps.Values(legs))...) {
-		if e.Type == timeline.File && r.Users[mesh.Identity(e.Identity)] == user {
-			if err := s.storeOf(r).Delete(ctx, path.Join(r.ID, e.File)); err != nil {
+		if e.Type == timeline.File {
+			ofOthers[path.Join(r.ID, e.File)] = r.Users[mesh.Identity(e.Identity)] != user
+		}
+	}
+	for _, name := range names {
+		if !ofOthers[name] && isTrack(name) {
+			if err := s.storeOf(r).Delete(ctx, name); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
 }
+
+var legFolder = regexp.MustCompile(`^[^/]+/\d{3,}-[^/]+$`)
+
+func isTrack(name string) bool { return legFolder.MatchString(path.Dir(name)) && !namesFiles(name) }
 
 // forget takes a recording off the list, and leaves its files.
 func (s *Service) forget(id string) {

@@ -89,7 +89,7 @@ func (j *job) collectLegs(ctx context.Context, r *Recording) (_ shortfall, waiti
 		if r.lacksEarlierLegs(&j.s.cfg) || asked {
 			waiting = j.fetchLegs(ctx, r)
 		}
-		lacks, err := j.s.examine(ctx, r, len(waiting) > 0)
+		lacks, err := j.s.examine(ctx, r)
 		_, own := j.state()
 		allAnswered := asked && len(waiting) == 0 && r.knowsItsLegs()
 		hopeless := r.Leg == 1 || allAnswered || r.Error != "" || time.Since(began) > giveUpAfter
@@ -153,14 +153,9 @@ func (s *Service) mirrorsOfLegs(r *Recording) []mesh.NodeID {
 
 // fetchLegs asks each node that may have a leg once, and returns those that have yet to give it.
 func (j *job) fetchLegs(ctx context.Context, r *Recording) (waiting []mesh.NodeID) {
-	nodes := j.s.nodesOfLegs(r)
+	nodes := slices.Insert(j.s.nodesOfLegs(r), 0, j.s.self)
 	j.earlier.turn.Lock()
 	defer j.earlier.turn.Unlock()
-	if slices.Contains(j.s.mirrorsOfLegs(r), j.s.self) {
-		nodes = slices.Insert(nodes, 0, j.s.self)
-	} else {
-		j.earlier.given.Store(j.s.self, nil)
-	}
 	for _, node := range nodes {
 		if _, given := j.earlier.given.Load(node); given || slices.Contains(waiting, node) {
 			continue
@@ -206,6 +201,9 @@ func (s *Service) fetchFrom(ctx context.Context, r *Recording, node mesh.NodeID)
 
 // emptyOwnMirror is fetchFrom for the node of a recording that it has mirrored so far. The mirror goes.
 func (s *Service) emptyOwnMirror(ctx context.Context, r *Recording, self mesh.NodeID) (copied bool, _ error) {
+	if s.cfg.shared() {
+		return false, nil
+	}
 	s.endTransfer(r.ID)
 	apart := r.Placed(true)
 	sizes, err := s.legSizes(ctx, apart)
@@ -228,10 +226,10 @@ func (s *Service) copyLegs(
 	if err != nil {
 		return false, err
 	}
-	for _, timelines := range []bool{false, true} { // A timeline comes last, so that it names no file that is missing.
+	for _, last := range []bool{false, true} {
 		for _, name := range slices.Sorted(maps.Keys(sizes)) {
 			to, changes := copyName(name, node)
-			if size, there := own[to]; isTimeline(name) != timelines || there && size >= sizes[name] && !changes {
+			if size, there := own[to]; namesFiles(name) != last || there && size >= sizes[name] && !changes {
 				continue
 			}
 			if err := s.copyFile(ctx, r, to, func() (storage.File, error) { return open(name) }); err != nil {
@@ -243,8 +241,12 @@ func (s *Service) copyLegs(
 	return copied, nil
 }
 
-func isTimeline(name string) bool { return path.Base(name) == timeline.FileName }
-func isHLS(name string) bool      { return strings.HasPrefix(name, hlsFolder) }
+func isHLS(name string) bool { return strings.HasPrefix(name, hlsFolder) }
+
+// namesFiles reports whether a leg's file is a timeline, or a state of HLS. It is copied after those that it names.
+func namesFiles(name string) bool {
+	return path.Base(name) == timeline.FileName || isHLS(name) && !hls.Served(path.Base(name))
+}
 
 // copyName returns the name that a node's file has on other nodes. changes reports that a copy may be outdated.
 func copyName(name string, node mesh.NodeID) (_ string, changes bool) {
@@ -283,7 +285,7 @@ func (s *Service) legSizes(ctx context.Context, r *Recording) (map[string]int64,
 // contentSize orders the copies of a leg's file. It is -1 for one that cannot be read, and 0 for a segment, which is
 // always whole.
 func (s *Service) contentSize(ctx context.Context, r *Recording, name string) int64 {
-	if isHLS(name) && hls.Served(path.Base(name)) {
+	if isHLS(name) && !namesFiles(name) {
 		return 0
 	}
 	f, err := s.storeOf(r).Open(ctx, name)

@@ -115,16 +115,16 @@ func (s *Service) mend(ctx context.Context, id string) error {
 	s.mu.Lock()
 	r := s.ended[id]
 	isLive := func(node mesh.NodeID) bool { return !s.away(node) }
-	if r == nil || r.Awaited == nil || !slices.ContainsFunc(r.Awaited.Nodes, isLive) || s.mirror.transfers[id] != nil {
+	if r == nil || r.Awaited == nil || !slices.ContainsFunc(r.Awaited.Nodes, isLive) || s.transfersLocked(id) {
 		s.mu.Unlock()
 		return nil
 	}
-	s.mirror.transfers[id] = t
+	s.mirror.transfers[lane{id: id}] = t
 	s.mu.Unlock()
 	next, err := s.mended(ctx, r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.mirror.transfers, id)
+	delete(s.mirror.transfers, lane{id: id})
 	latest := s.ended[id]
 	if next == nil || ctx.Err() != nil || latest == nil || latest.Awaited != r.Awaited {
 		return cmp.Or(ctx.Err(), err)
@@ -154,7 +154,7 @@ func (s *Service) mended(ctx context.Context, r *Recording) (*Recording, error) 
 	if len(a.Nodes) == len(r.Awaited.Nodes) {
 		return nil, nil
 	}
-	lacks, err := s.examine(ctx, r, len(a.Nodes) > 0)
+	lacks, err := s.examine(ctx, r)
 	if err == nil && lacks.lost != a.Lost {
 		err = s.composeAgain(ctx, &next, lacks)
 	}

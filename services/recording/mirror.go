@@ -17,6 +17,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/services/recording/storage"
+	"github.com/meridian-sfu/meridian/services/recording/timeline"
 )
 
 // This file keeps the mirrors that this node has of other nodes' recordings: a list entry, and all files as they are
@@ -36,6 +37,7 @@ const (
 	// mirrorBytesPerSecond leaves the network and the disks to calls.
 	mirrorBytesPerSecond = 25_000_000
 	mirrorTimeout        = 12 * time.Hour
+	mirrorStall          = 30 * time.Second // A node that reads nothing for so long is given up.
 	// A mirror leaves the node's own data a fifth of the disk, or room for so many of its size.
 	mirrorsToSpare = 100
 )
@@ -48,13 +50,19 @@ type mirroring struct {
 	pace  wait.Mutex    // is held for the time that a piece takes at mirrorBytesPerSecond
 
 	held      map[string]*Recording // Node is the node whose mirror each is; Apart is about this node's disk
-	transfers map[string]*transfer  // of those that are being fetched, and of own ones that are being mended
+	transfers map[lane]*transfer    // of those that are being fetched, and of own ones that are being mended
 	checks    map[string]*check     // of held and own ones
 	changed   map[mesh.NodeID]bool  // nodes that have come or gone since the latest review
 	due       []errand              // oldest first
 	refusals  map[mesh.NodeID]int   // since the latest review
-	offers    map[string]*offer     // of the recordings that are being sent
+	offers    map[lane]*offer       // of the recordings that are being sent
 	adoptions uint64
+}
+
+// lane has one transfer of a recording at a time. Earlier legs have their own, so the running one never waits for them.
+type lane struct {
+	id      string
+	earlier bool
 }
 
 type transfer struct {
@@ -65,8 +73,8 @@ type transfer struct {
 func newMirroring(dir string) mirroring {
 	return mirroring{
 		files: listFiles{dir: filepath.Join(dir, "mirrors")}, wake: make(chan struct{}, 1), work: make(chan struct{}, 1),
-		held: map[string]*Recording{}, transfers: map[string]*transfer{}, checks: map[string]*check{},
-		changed: map[mesh.NodeID]bool{}, refusals: map[mesh.NodeID]int{}, offers: map[string]*offer{},
+		held: map[string]*Recording{}, transfers: map[lane]*transfer{}, checks: map[string]*check{},
+		changed: map[mesh.NodeID]bool{}, refusals: map[mesh.NodeID]int{}, offers: map[lane]*offer{},
 		pace: wait.NewMutex(),
 	}
 }
@@ -78,7 +86,11 @@ type mirrorRequest struct {
 	Files     []storage.Entry `json:",omitempty"`
 	Drop      bool            `json:",omitempty"`
 	Growth    growth          `json:",omitzero"`
+	// Shared: the sender has a shared storage. Files has at most one, by which the node checks that it has the same.
+	Shared bool `json:",omitempty"`
 }
+
+func (q *mirrorRequest) lane() lane { return lane{q.Recording.ID, q.Growth.Earlier} }
 
 // hasMirror reports whether the recording has ended, and is of a kind that gets one.
 func (r *Recording) hasMirror() bool { return r.Ended() && !r.deleted() && r.lasts() }
@@ -149,39 +161,53 @@ func (s *Service) answerMirror(ctx context.Context, peer mesh.NodeID, q *mirrorR
 			return nil, nil
 		}
 		return nil, s.dropMirror(ctx, h)
-	case s.cfg.shared() && (len(q.Files) > 0 || !r.Ended()), s.gone(r), !s.mayMirror(r, s.self):
+	case s.gone(r) || !s.mayMirror(r, s.self):
 		return nil, errors.New("the recording may not be kept here")
+	case q.Shared != s.cfg.shared() || q.Shared && !s.sees(ctx, r, q.Files):
+		return nil, errors.New("the node has another recording.storage, or cannot read it")
+	case q.Growth.Further:
+		s.endLane(q.lane())
+	default:
+		s.endTransfer(r.ID)
 	}
-	s.endTransfer(r.ID)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	t := &transfer{cancel, make(chan struct{})}
 	defer close(t.done)
-	former, err := s.beginTransfer(r, t)
+	former, err := s.beginTransfer(q, t)
 	if err != nil {
 		return nil, err
 	}
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		delete(s.mirror.transfers, r.ID)
+		delete(s.mirror.transfers, q.lane())
 	}()
 	switch {
+	case q.Shared:
+		return nil, s.hold(r)
 	case !r.Ended():
 		return nil, s.growMirror(ctx, q, former)
-	case s.cfg.shared():
-		return nil, s.hold(r)
 	}
 	return nil, s.fetchMirror(ctx, q, former)
 }
 
+// sees reports whether this node's storage has some files of a recording.
+func (s *Service) sees(ctx context.Context, r *Recording, files []storage.Entry) bool {
+	return !slices.ContainsFunc(files, func(e storage.Entry) bool {
+		found, _ := s.storeOf(r).List(ctx, e.Name)
+		return len(found) == 0
+	})
+}
+
 // beginTransfer returns the mirror that this node has already, or nil.
-func (s *Service) beginTransfer(r *Recording, t *transfer) (*Recording, error) {
+func (s *Service) beginTransfer(q *mirrorRequest, t *transfer) (*Recording, error) {
+	r := &q.Recording
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own, h, known := s.ownLocked(r.ID), s.mirror.held[r.ID], s.records.Get(r.ID)
 	switch {
-	case s.ctx == nil || s.mirror.transfers[r.ID] != nil:
+	case s.ctx == nil || s.mirror.transfers[q.lane()] != nil:
 		return nil, errors.New("the node is busy")
 	case known != nil && known.deleted():
 		return nil, errors.New("the recording is deleted")
@@ -192,14 +218,23 @@ func (s *Service) beginTransfer(r *Recording, t *transfer) (*Recording, error) {
 	case own != nil:
 		s.yieldLocked(own, r.Node)
 	}
-	s.mirror.transfers[r.ID] = t
+	s.mirror.transfers[q.lane()] = t
 	return s.mirror.held[r.ID], nil
 }
 
 // endTransfer returns when no file of a mirror is being fetched.
 func (s *Service) endTransfer(id string) {
+	s.endLane(lane{id, false})
+	s.endLane(lane{id, true})
+}
+
+func (s *Service) transfersLocked(id string) bool {
+	return s.mirror.transfers[lane{id, false}] != nil || s.mirror.transfers[lane{id, true}] != nil
+}
+
+func (s *Service) endLane(l lane) {
 	s.mu.Lock()
-	t := s.mirror.transfers[id]
+	t := s.mirror.transfers[l]
 	s.mu.Unlock()
 	if t != nil {
 		t.cancel()
@@ -216,7 +251,7 @@ func (s *Service) fetchMirror(ctx context.Context, q *mirrorRequest, former *Rec
 	}
 	has, err := s.filesOf(ctx, former)
 	if err != nil {
-		return err
+		return notCopied(err)
 	}
 	growing := map[string]bool{}
 	for i, e := range has {
@@ -226,7 +261,7 @@ func (s *Service) fetchMirror(ctx context.Context, q *mirrorRequest, former *Rec
 	}
 	lacking, surplus, bytes := r.differences(has, q.Files)
 	if err := s.storeOf(&r).Remove(ctx, surplus...); err != nil {
-		return err
+		return notCopied(err)
 	}
 	if err := s.checkRoom(bytes, bytes); err != nil {
 		return err
@@ -276,7 +311,7 @@ func (r *Recording) differences(has, wanted []storage.Entry) (lacking []storage.
 		size, there := sizes[e.Name]
 		delete(sizes, e.Name)
 		switch {
-		case there && size == e.Size && !isTimeline(e.Name):
+		case there && size == e.Size && path.Base(e.Name) != timeline.FileName:
 		case !there && !r.Apart && !r.inFolder(e.Name): // The operator has moved it, and the path may be another's now.
 		default:
 			lacking, bytes = append(lacking, e), bytes+e.Size

@@ -233,6 +233,7 @@ func TestErasureReachesEveryMirror(t *testing.T) {
 				m.silence()
 				time.Sleep(time.Second)
 				require.Len(t, m.keepers("TR_bob"), 2)
+				require.NoError(t, m.a.root.Put(t.Context(), id+"/000-b/TR_bob-unnamed.webm", strings.NewReader("x")))
 				n := map[string]*node{"its node": m.a, "its mirror": m.mirrorOfA(r.ID)}[away]
 				if n != nil {
 					m.lose(n)
@@ -416,4 +417,34 @@ func TestOldRecordingInASharedStorageOutlastsItsNodes(t *testing.T) {
 		time.Sleep(time.Minute)
 		m.requireGone(r.ID)
 	})
+}
+
+func TestEntryWithoutFilesOutlastsItsNode(t *testing.T) {
+	inMeshOf(t, "abc", nil, func(t *testing.T, m *testMesh) {
+		r := m.a.recordFor(time.Second, to("ada", "x.webm"))
+		m.silence()
+		require.NoError(t, os.RemoveAll(m.cfg.Storage.Folder))
+		m.restartAfter(remembered + time.Hour)
+		m.lose(m.nodes["a"])
+		require.NoError(t, m.running()[0].Delete(t.Context(), r.ID))
+		time.Sleep(time.Second)
+		m.requireGone(r.ID)
+	})
+}
+
+func TestNodeWithAnotherStorageIsNoMirror(t *testing.T) {
+	for name, folder := range map[string]string{"its own disk": "", "another shared one": t.TempDir()} {
+		t.Run(name, func(t *testing.T) {
+			inMeshOf(t, "ab", nil, func(t *testing.T, m *testMesh) {
+				m.b.stop()
+				m.cfg.Storage.Folder = folder
+				b := m.start("b", m.b.dir)
+				time.Sleep(5 * time.Second)
+				m.a.recordFor(time.Second, to("ada", "x.webm"))
+				time.Sleep(time.Minute)
+				require.Empty(t, filesIn(t, b.mirror.files.dir))
+				require.Equal(t, 1, m.onlyCopies())
+			})
+		})
+	}
 }

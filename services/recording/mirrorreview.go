@@ -31,6 +31,7 @@ type check struct {
 	vetted   bool        // This process has had a chance to learn of its deletion.
 	settled  bool        // Nothing is to be done.
 	partner  mesh.NodeID // has the same files, if settled; "" if no node has any
+	followed bool        // This process has written the growing files. Those of another may have lost their ends.
 	measured bool
 	bytes    int64
 }
@@ -190,7 +191,7 @@ func (s *Service) dueForReview(all bool) (due []subject, changed map[mesh.NodeID
 		if slices.ContainsFunc(r.partners(), func(node mesh.NodeID) bool { return changed[node] }) {
 			c.settled = false
 		}
-		busy := s.mirror.transfers[r.ID] != nil || s.mirror.offers[r.ID] != nil
+		busy := s.transfersLocked(r.ID) || s.mirror.offers[lane{id: r.ID}] != nil
 		if r.vetted, r.partner = c.vetted, c.partner; !busy && (all || !c.settled) {
 			due = append(due, r)
 		}
@@ -223,7 +224,7 @@ func (s *Service) ifUnchanged(r subject, f func(*check)) {
 	if r.own {
 		now = s.ended[r.ID]
 	}
-	if now != nil && now.edition() == r.edition() && now.Partial == r.Partial && s.mirror.transfers[r.ID] == nil {
+	if now != nil && now.edition() == r.edition() && now.Partial == r.Partial && !s.transfersLocked(r.ID) {
 		f(s.checkLocked(r.ID))
 	}
 }
@@ -295,10 +296,6 @@ func (s *Service) decide(ctx context.Context, due []subject, awaited func(mesh.N
 				again = again || slices.Contains(nodes, r.Node) && !quorum // It has restarted without its disk.
 				continue
 			}
-		}
-		if v.step == stepAdopt && s.cfg.shared() && !s.readsFilesOf(ctx, r.Recording) {
-			s.ifUnchanged(r, func(c *check) { c.settled = true }) // until the next review of all
-			continue
 		}
 		if v.step == stepSend {
 			errands = append(errands, errand{r.Recording, v.nodes})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/meridian-sfu/meridian/cluster"
 	"github.com/meridian-sfu/meridian/internal/disk"
@@ -32,7 +33,10 @@ type offer struct {
 	r     *Recording
 	to    mesh.NodeID
 	names map[string]bool
+	stall *time.Timer
 }
+
+var errStalled = errors.New("the node does not take the files")
 
 // OnlyCopies returns how many ended recordings no other live node has, and the size of their files on this one.
 func (s *Service) OnlyCopies() (recordings int, bytes int64) {
@@ -222,42 +226,63 @@ func (r *Recording) noteMirror(node mesh.NodeID) {
 
 // sendEnded returns when a node has a whole mirror.
 func (s *Service) sendEnded(ctx context.Context, r *Recording, node mesh.NodeID) (err error) {
-	q := mirrorRequest{Recording: r.withoutSecrets()}
+	q := mirrorRequest{Recording: r.withoutSecrets(), Shared: s.cfg.shared()}
 	q.Recording.Announcing, q.Recording.Awaited = false, r.Awaited // Whoever adopts the recording mends it.
-	if !s.cfg.shared() {
-		if q.Files, err = s.wholeFilesOf(ctx, r); err != nil {
-			return errors.New(causeOf(err))
-		} else if len(q.Files) == 0 && !r.Emptied {
-			return errors.New("its files are missing")
-		}
+	if q.Shared {
+		q.Files, err = s.sampleOf(ctx, r)
+	} else if q.Files, err = s.wholeFilesOf(ctx, r); err == nil && len(q.Files) == 0 && !r.Emptied {
+		return errors.New("its files are missing")
+	}
+	if err != nil {
+		return errors.New(causeOf(err))
 	}
 	return s.offerFiles(ctx, r, node, &q)
 }
 
+// sampleOf returns one of the files that a shared storage has of a recording, if it has any.
+func (s *Service) sampleOf(ctx context.Context, r *Recording) ([]storage.Entry, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	files, err := s.storeOf(r).List(ctx, r.ID+"/")
+	if err == nil && len(files) == 0 {
+		files, err = s.filesOf(ctx, r)
+	}
+	return files[:min(1, len(files))], err
+}
+
 // offerFiles lets a node read the files of a request until it has answered that.
 func (s *Service) offerFiles(ctx context.Context, r *Recording, node mesh.NodeID, q *mirrorRequest) error {
-	o := &offer{r, node, make(map[string]bool, len(q.Files))}
+	mayBeRewritten := func(e storage.Entry) bool {
+		needs, err := s.storeOf(r).NeedsOldKey(ctx, e)
+		return needs || err != nil
+	}
+	if s.storage.OldKey != "" && !q.Shared && slices.ContainsFunc(q.Files, mayBeRewritten) {
+		return s.rotation.copying.Do(ctx, func() error { return s.callMirror(ctx, r, node, q) })
+	}
+	return s.callMirror(ctx, r, node, q)
+}
+
+func (s *Service) callMirror(ctx context.Context, r *Recording, node mesh.NodeID, q *mirrorRequest) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	o := &offer{r, node, make(map[string]bool, len(q.Files)), time.AfterFunc(mirrorStall, func() { cancel(errStalled) })}
+	defer o.stall.Stop()
 	for _, e := range q.Files {
 		o.names[e.Name] = true
 	}
 	s.mu.Lock()
-	s.mirror.offers[r.ID] = o
+	s.mirror.offers[q.lane()] = o
 	s.mu.Unlock()
-	defer func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.mirror.offers[r.ID] == o {
-			delete(s.mirror.offers, r.ID)
-		}
-	}()
-	call := func() error {
-		_, err := s.methods.mirror.Call(ctx, node, q)
-		return err
+	_, err := s.methods.mirror.Call(ctx, node, q)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mirror.offers[q.lane()] == o {
+		delete(s.mirror.offers, q.lane())
 	}
-	if s.storage.OldKey == "" || q.Growth.Further { // No file of the request is rewritten.
-		return call()
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), err)
 	}
-	return s.rotation.copying.Do(ctx, call)
+	return nil
 }
 
 // wholeFilesOf is filesOf after it has ended the files that a crash has left growing.
@@ -273,10 +298,16 @@ func (s *Service) wholeFilesOf(ctx context.Context, r *Recording) ([]storage.Ent
 }
 
 func (s *Service) readMirrorFile(ctx context.Context, peer mesh.NodeID, q *readRequest) (*piece, error) {
+	var o *offer
 	s.mu.Lock()
-	o := s.mirror.offers[q.ID]
+	for _, earlier := range []bool{false, true} {
+		if open := s.mirror.offers[lane{q.ID, earlier}]; open != nil && open.to == peer && open.names[q.Read.Name] {
+			o = open
+			o.stall.Reset(mirrorStall)
+		}
+	}
 	s.mu.Unlock()
-	if o == nil || o.to != peer || !o.names[q.Read.Name] {
+	if o == nil {
 		return &piece{Problem: fail(ErrNotFound, "the file is not offered")}, nil
 	}
 	data, size, err := s.storeOf(o.r).ReadStored(ctx, q.Read.Name, q.Read.Offset, legPieceBytes)

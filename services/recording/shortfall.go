@@ -31,9 +31,8 @@ type shortfall struct {
 	gaps string // when no node recorded
 }
 
-// examine returns what a recording lacks. With waits, a node has yet to give its legs, of which a mirror may have
-// given only the beginning. A timeline that cannot be read is left to the composer, which names it.
-func (s *Service) examine(ctx context.Context, r *Recording, waits bool) (shortfall, error) {
+// examine returns what a recording lacks. A timeline that cannot be read is left to the composer, which names it.
+func (s *Service) examine(ctx context.Context, r *Recording) (shortfall, error) {
 	if r.Leg > 1 {
 		if err := s.storeOf(r).Salvage(ctx, r.ID); errors.Is(err, storage.ErrUnavailable) {
 			return shortfall{}, err // After another error the composer reads what was not salvaged.
@@ -50,7 +49,7 @@ func (s *Service) examine(ctx context.Context, r *Recording, waits bool) (shortf
 	if err != nil {
 		return shortfall{}, err
 	}
-	return r.shortfallOf(legs, files, waits || s.cfg.shared()), nil
+	return r.shortfallOf(legs, files), nil
 }
 
 // span is the time that a leg's timeline covers.
@@ -79,7 +78,7 @@ func spanOf(name string, events []timeline.Event) span {
 
 // shortfallOf compares the timelines, by the names of their legs, with the recording's length and the sorted
 // names of its files.
-func (r *Recording) shortfallOf(legs map[string][]timeline.Event, files []string, mayGrow bool) shortfall {
+func (r *Recording) shortfallOf(legs map[string][]timeline.Event, files []string) shortfall {
 	var spans []span
 	for _, name := range slices.Sorted(maps.Keys(legs)) {
 		if len(legs[name]) > 0 {
@@ -95,7 +94,7 @@ func (r *Recording) shortfallOf(legs map[string][]timeline.Event, files []string
 		hole := fmt.Sprintf("from %s to %s", from.Round(time.Second), to.Round(time.Second))
 		switch {
 		case to-from <= seamless || sp.leg == 1:
-		case before.leg > 0 && sp.followsAGap(&before, mayGrow):
+		case before.leg > 0 && sp.followsAGap(&before):
 			gaps = append(gaps, hole)
 		default:
 			lost = append(lost, "the part "+hole)
@@ -128,11 +127,12 @@ func (r *Recording) shortfallOf(legs map[string][]timeline.Event, files []string
 }
 
 // followsAGap reports whether nothing was recorded between an earlier leg and this one.
-func (sp *span) followsAGap(before *span, mayGrow bool) bool {
+func (sp *span) followsAGap(before *span) bool {
 	if sp.failedAt >= 0 && sp.failedAt <= before.last+lastMoments {
 		return true
 	}
-	return sp.leg == before.leg+1 && (!mayGrow && sp.failedAt < 0 || sp.first-before.last <= lastMoments+overlap)
+	// A shared storage or a mirror may have only the beginning of the earlier leg.
+	return sp.leg == before.leg+1 && sp.first-before.last <= lastMoments+overlap
 }
 
 func listOf(parts []string) string {
