@@ -104,7 +104,7 @@ module "bucket_aws" {
 
   zone    = "example.org"
   binary  = { amd64 = { file = "meridian.tar.gz" } }
-  bucket  = { location = "eu-west-1", recordings = true }
+  bucket  = { location = "eu-west-1", recordings = true, archive = { after_days = 90, class = "GLACIER_IR" } }
   regions = [{ name = "eu-west", location = "eu-west-1" }]
 }
 
@@ -113,6 +113,6 @@ module "bucket_gcp" {
 
   zone    = "example.org"
   binary  = { amd64 = { file = "meridian.tar.gz" } }
-  bucket  = { location = "europe-west1", recordings = true }
+  bucket  = { location = "europe-west1", recordings = true, archive = { after_days = 90, class = "COLDLINE" } }
   regions = [{ name = "eu-west", location = "europe-west1" }]
 }
