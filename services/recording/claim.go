@@ -29,6 +29,7 @@ type claim struct {
 	files  []string // all of these; empty if nobody has claimed the set
 	number int
 	holder string // "" while it is being written
+	sealed bool   // The storage's keys do not open it.
 }
 
 func (s *Service) claimOf(ctx context.Context, r *Recording, set fileSet) (c claim, err error) {
@@ -45,7 +46,8 @@ func (s *Service) claimOf(ctx context.Context, r *Recording, set fileSet) (c cla
 		id, err = io.ReadAll(io.LimitReader(f, 64))
 		c.holder, _ = string(id), f.Close()
 	}
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, storage.ErrDamaged) || errors.Is(err, storage.ErrKey) {
+	c.sealed = errors.Is(err, storage.ErrKey)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, storage.ErrDamaged) || c.sealed {
 		return c, nil
 	}
 	return c, err

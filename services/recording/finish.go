@@ -125,8 +125,11 @@ func sentences(texts ...string) string {
 	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
 }
 
-// causeOf names why a storage cannot be written, without what differs between attempts.
+// causeOf names why a storage cannot be used, without what differs between attempts.
 func causeOf(err error) string {
+	if errors.Is(err, storage.ErrKey) {
+		return "a file is encrypted with another key: set that as recording.storage.key or old_key"
+	}
 	for _, cause := range []error{storage.ErrCredentials, storage.ErrRegion, storage.ErrNoBucket, storage.ErrFull} {
 		if errors.Is(err, cause) {
 			return cause.Error()

@@ -443,7 +443,7 @@ func TestNodeWithAnotherStorageIsNoMirror(t *testing.T) {
 				m.a.recordFor(time.Second, to("ada", "x.webm"))
 				time.Sleep(time.Minute)
 				require.Empty(t, filesIn(t, b.mirror.files.dir))
-				require.Equal(t, 1, m.onlyCopies())
+				require.Zero(t, m.onlyCopies(), "the other node has its record")
 			})
 		})
 	}

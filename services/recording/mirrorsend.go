@@ -42,13 +42,14 @@ var errStalled = errors.New("the node does not take the files")
 func (s *Service) OnlyCopies() (recordings int, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	counts := func(r *Recording) bool { return !s.cfg.shared() || !r.recent() } // The records have a recent entry.
 	for id, r := range s.ended {
-		if s.lacksMirrorLocked(r) {
+		if s.lacksMirrorLocked(r) && counts(r) {
 			recordings, bytes = recordings+1, bytes+s.mirror.checks[id].size()
 		}
 	}
-	for id := range s.mirror.held {
-		if s.standsInLocked(id) != nil {
+	for id, h := range s.mirror.held {
+		if s.standsInLocked(id) != nil && counts(h) {
 			recordings, bytes = recordings+1, bytes+s.mirror.checks[id].size()
 		}
 	}

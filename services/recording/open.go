@@ -108,6 +108,9 @@ func (s *Service) openStored(ctx context.Context, r *Recording, name string) (f 
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fail(ErrNotFound, "the storage has no such file of recording %s: it may have been moved, replaced or deleted", r.ID)
+	case errors.Is(err, storage.ErrKey):
+		s.problem.note(err)
+		return nil, fail(ErrUnavailable, "recording %s cannot be read: %s", r.ID, causeOf(err))
 	case err != nil:
 		s.log.Warn("recording cannot be read", "recording", r.ID, "err", err)
 		return nil, fail(ErrUnavailable, "the storage does not give the file of recording %s", r.ID)
@@ -140,7 +143,9 @@ func (s *Service) owns(ctx context.Context, r *Recording, output int, set fileSe
 	if r.Apart || r.inFolder(set.prefix) {
 		return true, nil
 	}
-	if c, err := s.claimOf(ctx, r, set); err != nil || len(c.files) > 0 || r.Claims {
+	if c, err := s.claimOf(ctx, r, set); c.sealed {
+		return false, storage.ErrKey
+	} else if err != nil || len(c.files) > 0 || r.Claims {
 		return err == nil && c.holder == r.ID, err
 	}
 	// Older releases claimed nothing, and a later recording may have overwritten the files.

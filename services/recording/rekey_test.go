@@ -98,3 +98,23 @@ func TestOldKeyIsNeededForADamagedFile(t *testing.T) {
 		require.Contains(t, m.problems(), "remove it")
 	})
 }
+
+func TestAnotherKeyIsNamedAndLosesNothing(t *testing.T) {
+	key := strings.Repeat("ab", 32)
+	inMeshOf(t, "a", func(c *Config) { c.Storage.Key = key }, func(t *testing.T, m *testMesh) {
+		r := m.a.recordFor(time.Second, to("ada", "x.webm"))
+		m.silence()
+		m.cfg.Storage.Key = strings.Repeat("ac", 32)
+		m.restartAfter(time.Second)
+		a := m.nodes["a"]
+		_, err := a.content(r.ID, "x.webm")
+		require.ErrorContains(t, err, "another key")
+		require.Contains(t, a.Problem(time.Now()), "another key")
+		require.ErrorContains(t, a.Delete(t.Context(), r.ID), "another key")
+
+		m.cfg.Storage.Key = key
+		m.restartAfter(time.Second)
+		require.NoError(t, m.nodes["a"].Delete(t.Context(), r.ID))
+		m.requireGone(r.ID)
+	})
+}

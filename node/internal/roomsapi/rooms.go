@@ -326,6 +326,9 @@ func (ra *Rooms) RecordingsOf(p mesh.Project) api.Recordings { return ra.deps.Re
 
 // LinkURL implements api.Recorder.
 func (ra *Rooms) LinkURL(id mesh.NodeID, pin mesh.Pin) string {
+	if ra.deps.Cluster.Gone(id) { // Gossip takes longer to notice.
+		id = ra.deps.Cluster.Self()
+	}
 	return mesh.URLs(ra.deps.Gossip.Members()).Link(id, pin)
 }
 
