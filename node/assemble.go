@@ -156,6 +156,7 @@ func (a *assembly) components() []component {
 		{"turn", media.turn.Run},
 		{"database", services.db.Run}, // It stops after its users.
 		{"audit store", services.auditStore.Run},
+		{"audit table", services.auditTable.Run},
 		{"calls", services.calls.Run},
 		{"sessions", services.sessions.Run},
 		{"erasures", services.eraser.run},

@@ -36,6 +36,7 @@ type serviceLayer struct {
 
 	db         *db.DB
 	auditStore *audit.Store
+	auditTable *db.AuditLog
 	sessions   *journal.Journal
 	meter      *meter.Meter
 	recordings *recording.Service
@@ -80,7 +81,8 @@ func newServiceLayer(p *process, m *meshLayer, media *mediaLayer, names *nameLay
 		},
 	}, p.log)
 	caughtUp := func() bool { return m.raft.CaughtUp() && m.cluster.Quorum() }
-	auditStore := audit.NewStore(p.audit, db.NewAuditLog(database, caughtUp), p.cfg.AuditKeep)
+	auditTable := db.NewAuditLog(database, caughtUp)
+	auditStore := audit.NewStore(p.audit, auditTable, p.cfg.AuditKeep)
 	storage := bridge.NewTimelineStorage(p.cfg.Sessions, m.cluster, database)
 	sessions, err := newSessions(p, m, media.pins, database, storage)
 	if err != nil {
@@ -130,6 +132,7 @@ func newServiceLayer(p *process, m *meshLayer, media *mediaLayer, names *nameLay
 		webhooks: webhooks, joins: joins, reloader: reloader, shared: shared, readiness: readiness,
 		db: database, sessions: sessions, meter: usage, recordings: recordings, calls: callService,
 		timelineStorage: storage, recordingBridge: recordingBridge, callBridge: callBridge, auditStore: auditStore,
+		auditTable: auditTable,
 		broadcasts: &api.Broadcasts{
 			Service: broadcasts, Hosts: callService.IsHost, URLs: watched.URLs, LinkURL: watched.LinkURL,
 		},

@@ -115,6 +115,7 @@ func withdrawRightsAfterABackup(t *testing.T) *rights {
 
 func (r *rights) awaitDatabase(t *testing.T, n *testNode) {
 	require.Eventually(t, func() bool {
+		_ = r.phone.refresh(t, n) // A restore ends its access token.
 		status, _ := n.ask(t, r.phone.Token, "GET", "/v1/account", "")
 		return status == http.StatusOK
 	}, patience(t), 100*time.Millisecond)
@@ -179,6 +180,29 @@ func TestRestoredDatabaseBringsBackNoRightThatANodeKnowsToBeWithdrawn(t *testing
 			assert.Equal(t, "no_user", n.refusalCode(t, userToken(t, "spam"), "POST", "/v1/calls", `{"to":["alice"]}`))
 		}
 		r.olgaIsHeld(t, r.nodes[1])
+	})
+}
+
+func TestRestoreKeepsTheAuditLogAndEndsTheSignInsThatItLacks(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMeshWith(t, withPasskeys, backupRegions...)
+		alice := nodes[0].inviteMember(t, "default", `{"name":"Alice"}`, "phone")
+		time.Sleep(10 * time.Second)
+		archive, _ := nodes[0].fetchBackup(t, func() {})
+		bob := nodes[1].inviteMember(t, "default", `{"name":"Bob"}`, "phone")
+		time.Sleep(5 * time.Second)
+		restoreDatabase(t, nodes, archive)
+		time.Sleep(time.Minute)
+		for _, n := range nodes {
+			assert.Equal(t, "unauthorized", n.refusalCode(t, bob.Token, "GET", "/v1/users/me", nil))
+			assert.ErrorContains(t, bob.refresh(t, n), "signed out")
+			require.NoError(t, alice.refresh(t, n))
+			assert.Empty(t, n.refusalCode(t, alice.Token, "GET", "/v1/users/me", nil))
+		}
+		log := nodes[2].asOperator(t, "GET", "/v1/audit?limit=200", "")
+		assert.Contains(t, log, "user/bob")
+		assert.Equal(t, 1, strings.Count(log, "database.replace"))
 	})
 }
 

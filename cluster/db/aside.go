@@ -63,7 +63,7 @@ func (d *DB) expireAside() {
 		for _, file := range d.asideFiles() {
 			if expired(file, d.now()) {
 				sqldb.Remove(file)
-				_ = os.Remove(file + expiryExt) // It has only the time.
+				_, _ = os.Remove(file+expiryExt), os.Remove(file+rescuedExt) // They have nothing of a user.
 				d.log.Info("a SQLite file that was moved aside has expired", "file", file)
 			}
 		}

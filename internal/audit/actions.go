@@ -78,5 +78,6 @@ const (
 	BroadcastChange      = "broadcast.change"
 	BroadcastWithdraw    = "broadcast.withdraw"
 	Read                 = "audit.read"
+	DatabaseReplace      = "database.replace"
 	Lost                 = "audit.lost"
 )

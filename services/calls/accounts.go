@@ -104,13 +104,15 @@ func (s *Service) hangUpOn(ctx context.Context, id, device string) {
 // RevocationsChanged makes the service close the inboxes of the sign-ins that are revoked, in all projects and within a tick. It does not block.
 func (s *Service) RevocationsChanged() { s.projects.revoked.Add(1) }
 
-// closeRevokedLocked closes the inboxes of revoked sign-ins, if there may be new ones.
+// closeRevokedLocked closes the inboxes of revoked sign-ins and of outdated tokens, if there may be new ones.
 func (dv *delivery) closeRevokedLocked() {
-	if n := dv.revoked.Load(); n != dv.reviewed {
+	if n := dv.revoked.Load() + uint64(dv.db.Placement().Replaced()); n != dv.reviewed {
 		dv.reviewed = n
 		for in := range dv.users.signedIn {
 			if dv.isRevoked(in.who) {
 				dv.users.closeInboxLocked(in, ErrSignedOut)
+			} else if dv.db.outdates(in.who.Issued) {
+				dv.users.closeInboxLocked(in, ErrRestored)
 			}
 		}
 	}

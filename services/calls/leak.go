@@ -90,7 +90,9 @@ func (d *database) hideDropped(p mesh.Project, u *user.User) {
 		return
 	}
 	for i, device := range u.Devices {
-		if a := device.Push; a != nil && d.withdrawals.Withdrawn(p, addressRight(a.SetWith, a.Generation)) {
+		switch a := device.Push; {
+		case a == nil:
+		case d.withdrawals.Withdrawn(p, addressRight(a.SetWith, a.Generation)), d.pushIsOff(p, u.ID, device.ID):
 			u.Devices[i].Push, u.PushDropped = nil, user.Sorted(append(u.PushDropped, device.ID))
 		}
 	}

@@ -213,6 +213,7 @@ func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, erro
 		if err := s.push.pusher.Check(up.Push); err != nil {
 			return nil, Invalid(err)
 		}
+		_ = s.giveBack(ctx, []string{pushRight(up.User, up.Device)}) // If that matters, the device is in PushDropped.
 	}
 	found, err := s.db.do(ctx, &store.Request{Update: &up})
 	if err != nil {
@@ -229,6 +230,7 @@ func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, erro
 		s.push.needWebPushKey(visitTimeout)
 	}
 	s.users.awaitChanges(ctx, found.Users)
+	s.notePushOff(ctx, &up, found.Users)
 	if err := s.policy.commitRestrictions(ctx, &up, found); err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package calls
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -14,7 +15,7 @@ import (
 )
 
 // This file keeps a restore of the database from undoing what the nodes still know: blocks, sign-outs and
-// erasures. linkrights.go does that for links, and leak.go for push addresses.
+// erasures. linkrights.go does that for links, leak.go and pushrights.go for push addresses.
 
 // versionFloor returns the lowest version of the users of a database that has replaced another, or 0. Versions are
 // times, so all that apps have seen of the former one are lower.
@@ -23,6 +24,16 @@ func versionFloor(p db.Placement) int64 {
 		return 0
 	}
 	return time.Unix(int64(p.Replaced())+1, 0).UnixMilli()
+}
+
+// ErrRestored ends the access token of a sign-in. The database may lack that sign-in, and then nobody could end it.
+var ErrRestored = errors.New("the database was restored after the token was issued")
+
+// Outdates reports whether the access tokens of a time get ErrRestored.
+func (s *Service) Outdates(issued time.Time) bool { return s.db.outdates(issued) }
+
+func (d *database) outdates(issued time.Time) bool {
+	return issued.Unix() < int64(d.Placement().Replaced())
 }
 
 // foundEntries has the entries that a scan of the database gives, by shard.

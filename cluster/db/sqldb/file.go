@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/audit"
 )
 
 // File is one copy of a replicated SQLite database. Only the commands of the log change it, on the leader too. It is
@@ -55,6 +57,15 @@ func (f *File) Label() (l Label, exists bool) {
 	f.swap.RLock()
 	defer f.swap.RUnlock()
 	return f.label, f.engine != nil
+}
+
+// FindAudit is AuditLog.Find in the file.
+func (f *File) FindAudit(ctx context.Context, q *audit.Query) (page audit.Page, err error) {
+	err = f.use(func(e *sqliteEngine) error {
+		page, err = AuditLog{e}.Find(ctx, q)
+		return err
+	})
+	return page, err
 }
 
 // Position returns what Apply has stored last.

@@ -149,13 +149,9 @@ func (a *API) signOut(r *request, device string) (ended bool, _ error) {
 	if a.siteOf(r.project).URL == "" {
 		return false, nil
 	}
-	realm := r.calls.Realm()
-	ended, err := realm.SignOut(r.context(), r.who.User, device)
+	ended, err := r.calls.Realm().SignOut(r.context(), r.who.User, device)
 	if errors.Is(err, account.ErrNoAccount) {
 		err = nil
-	}
-	if err == nil && !ended && r.id.SignIn != "" && device == r.id.Device { // The database was restored from before the sign-in.
-		err = realm.Revocations.Revoke(r.context(), r.project, r.id.SignIn)
 	}
 	if ended || err != nil {
 		a.auditAccount(r, audit.SignOut, r.who.User, err)

@@ -159,6 +159,8 @@ func (s *socket) close(why error) {
 		code, reason = closeSignedOut, why.Error()
 	case errors.Is(why, calls.ErrStopping), errors.Is(why, calls.ErrBehind), errors.Is(why, calls.ErrSuspended):
 		code, reason = websocket.StatusTryAgainLater, why.Error()
+	case errors.Is(why, calls.ErrRestored):
+		code, reason = closeExpired, why.Error()
 	case !time.Now().Before(s.expires):
 		code, reason = closeExpired, "the token has expired: connect with a new one"
 	case s.withdrawn():

@@ -9,6 +9,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/services/calls"
 	"github.com/meridian-sfu/meridian/tenant/account"
 	"github.com/meridian-sfu/meridian/tenant/project"
 )
@@ -146,7 +147,10 @@ func (a *API) checkSignIn(r *request) error {
 	if err != nil {
 		return account.ErrSignedOut
 	}
-	return realm.Revocations.Check(r.Context(), r.project, r.id.SignIn)
+	if err = realm.Revocations.Check(r.Context(), r.project, r.id.SignIn); err == nil && r.calls.Outdates(r.id.Issued) {
+		return httpapi.Coded(http.StatusUnauthorized, "unauthorized", calls.ErrRestored.Error(), "refresh the token")
+	}
+	return err
 }
 
 // ownDevice refuses any other device ID than that of a sign-in. So all that a device leaves behind is found when it is signed out.

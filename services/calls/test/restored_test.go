@@ -152,6 +152,27 @@ func TestRestoreBringsBackNoPushAddressOfALeakedKey(t *testing.T) {
 	})
 }
 
+func TestRestoreRingsNoDeviceThatHasTurnedPushOff(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newCluster(t)
+		bob := m.b.as("bob")
+		for _, device := range []string{"phone", "off", "again"} {
+			bob.subscribe(device)
+		}
+		sold := string(m.push.Subscribe("sold", m.b.WebPushKey()))
+		bob.ok("PUT", "/v1/devices/sold", sold)
+		restore := m.backUp()
+		bob.ok("DELETE", "/v1/devices/off", "")
+		bob.ok("DELETE", "/v1/devices/again", "")
+		bob.ok("PUT", "/v1/devices/again", string(m.push.Subscribe("later", m.b.WebPushKey())))
+		m.c.as("eve").ok("PUT", "/v1/devices/bought", sold)
+		restore()
+		m.ringsByPush("bob", "phone", "again")
+		bob.subscribe("off")
+		m.ringsByPush("bob", "phone", "again", "off")
+	})
+}
+
 func TestUnblockLiftsTheBlocksOfUsersWhomTheBackupLacks(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := newCluster(t)
