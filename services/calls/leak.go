@@ -92,7 +92,9 @@ func (d *database) hideDropped(p mesh.Project, u *user.User) {
 	for i, device := range u.Devices {
 		switch a := device.Push; {
 		case a == nil:
-		case d.withdrawals.Withdrawn(p, addressRight(a.SetWith, a.Generation)), d.pushIsOff(p, u.ID, device.ID):
+		case d.pushIsOff(p, u.ID, &device): // In PushDropped, its app would subscribe again.
+			u.Devices[i].Push = nil
+		case d.withdrawals.Withdrawn(p, addressRight(a.SetWith, a.Generation)):
 			u.Devices[i].Push, u.PushDropped = nil, user.Sorted(append(u.PushDropped, device.ID))
 		}
 	}

@@ -213,7 +213,9 @@ func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, erro
 		if err := s.push.pusher.Check(up.Push); err != nil {
 			return nil, Invalid(err)
 		}
-		_ = s.giveBack(ctx, []string{pushRight(up.User, up.Device)}) // If that matters, the device is in PushDropped.
+		if err := s.notePushOn(ctx, &up); err != nil {
+			return nil, err
+		}
 	}
 	found, err := s.db.do(ctx, &store.Request{Update: &up})
 	if err != nil {
@@ -230,7 +232,7 @@ func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, erro
 		s.push.needWebPushKey(visitTimeout)
 	}
 	s.users.awaitChanges(ctx, found.Users)
-	s.notePushOff(ctx, &up, found.Users)
+	s.notePushOff(ctx, &up, found.Unaddressed)
 	if err := s.policy.commitRestrictions(ctx, &up, found); err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package calls
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -10,35 +11,48 @@ import (
 )
 
 // This file keeps a restore of the database from ringing a device whose user has turned push off there, or whose
-// address has gone to another user. The push of each device is a right in the mesh's revocations.
+// address has gone to another user. Each of the two is the withdrawal of a right in the mesh's revocations.
 
-func pushRight(id, device string) string { return "push " + id + "\x00" + device }
+// So that no user fills the mesh's list, only so many are noted in withdrawalPeriod.
+const maxPushWithdrawals = 100
 
-// notePushOff withdraws the push of the devices that an update has left without an address.
-func (s *Service) notePushOff(ctx context.Context, up *store.Update, changed []user.User) {
-	var all []func()
-	withdraw := func(id, device string) {
-		list, name, now := s.db.withdrawals, pushRight(id, device), time.Now()
-		if list != nil && !list.Withdrawn(s.project, name) && s.limits.withdrawals.Allow(id, 1, now) {
-			all = append(all, func() { _ = list.Withdraw(ctx, s.project, name, now) }) // as in noteWithdrawn
-		}
+func pushRight(d store.Unaddressed) string {
+	return "push " + d.User + "\x00" + d.Device + "\x00" + d.Taken
+}
+
+// pushRights returns the rights that a device needs for an address.
+func pushRights(id, device string, a *user.Address) []string {
+	return []string{
+		pushRight(store.Unaddressed{User: id, Device: device}),
+		pushRight(store.Unaddressed{User: id, Device: device, Taken: a.Key()}),
 	}
-	for i := range changed {
-		switch u := &changed[i]; {
-		case u.ID == up.User && up.Remove && !up.Lost: // The deny list has a lost one.
-			withdraw(u.ID, up.Device)
-		case u.ID != up.User && up.Push != nil:
-			for _, d := range u.Devices {
-				if d.Push == nil {
-					withdraw(u.ID, d.ID)
-				}
-			}
+}
+
+// notePushOn comes before an update that sets an address.
+func (s *Service) notePushOn(ctx context.Context, up *store.Update) error {
+	if err := s.giveBack(ctx, pushRights(up.User, up.Device, up.Push)); s.db.Placement().Replaced() != 0 {
+		return err
+	}
+	return nil // Push works without a quorum. The device's next request repeats this.
+}
+
+// notePushOff withdraws the rights of the devices that an update has left without an address.
+func (s *Service) notePushOff(ctx context.Context, up *store.Update, devices []store.Unaddressed) {
+	list, now := s.db.withdrawals, time.Now()
+	if list == nil || up.Lost { // The deny list has a lost device.
+		return
+	}
+	var all []func()
+	for _, d := range devices {
+		if s.limits.pushWithdrawals.Allow(up.User, 1, now) {
+			all = append(all, func() { _ = list.Withdraw(ctx, s.project, pushRight(d), now) }) // as in noteWithdrawn
 		}
 	}
 	together(all...)
 }
 
 // pushIsOff reports whether the address of a device is one that a restore has brought back.
-func (d *database) pushIsOff(p mesh.Project, id, device string) bool {
-	return d.Placement().Replaced() != 0 && d.withdrawals.Withdrawn(p, pushRight(id, device))
+func (d *database) pushIsOff(p mesh.Project, id string, device *user.Device) bool {
+	withdrawn := func(name string) bool { return d.withdrawals.Withdrawn(p, name) }
+	return d.Placement().Replaced() != 0 && slices.ContainsFunc(pushRights(id, device.ID, device.Push), withdrawn)
 }

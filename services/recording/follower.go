@@ -208,7 +208,7 @@ func (f *follower) newSegments(ctx context.Context, r *Recording, g *growth) (na
 		if o.Format != compose.FragmentedHLS || o.Store != nil {
 			continue
 		}
-		p, err := hls.ProgressSince(ctx, f.job.s.storeOf(r), o.Directory, f.published[o.Directory])
+		p, err := hls.ProgressSince(ctx, f.job.s.storeOf(r), o.Directory, r.Leg, f.published[o.Directory])
 		if err != nil {
 			return nil, err
 		} else if p.State != nil {

@@ -196,7 +196,7 @@ func TestRunningBroadcastOutlastsItsDisk(t *testing.T) {
 		put("90p_r.mp4", "init")
 		for i := range 3 {
 			put(fmt.Sprintf("90p_r_%05d.m4s", i), "media")
-			put("state.json", fmt.Sprintf(`{"format":1,"runs":[{"id":"r","count":%d}],"stats":{"90p":{}}}`, i+1))
+			put("state.json", fmt.Sprintf(`{"format":1,"runs":[{"id":"r","leg":1,"count":%d}],"stats":{"90p":{}}}`, i+1))
 			time.Sleep(2 * followInterval)
 		}
 		m.lose(m.a)

@@ -68,6 +68,8 @@ type Response struct {
 	Delisted *Delisted `json:"delisted,omitempty"`
 	Dropped  *Dropped  `json:"dropped,omitempty"`
 
+	Unaddressed []Unaddressed `json:"unaddressed,omitempty"` // by the Update
+
 	// Full names the list that an edit would have made too long. The user or the link has then not changed.
 	Full string `json:"full,omitempty"`
 

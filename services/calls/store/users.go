@@ -49,9 +49,17 @@ type Update struct {
 	NameBlocks []string `json:"name_blocks,omitempty"`
 }
 
+// Unaddressed is a device that has lost its push address.
+type Unaddressed struct {
+	User   string `json:"user"`
+	Device string `json:"device"`
+	Taken  string `json:"taken,omitempty"` // the address's Key, if another user has it now
+}
+
 func (s *session) update(up *Update, now time.Time, out *Response) error {
 	var found Response
 	var others []string // the users from whom the address is taken
+	var unaddressed []Unaddressed
 	s.lockUser(up, now)
 	s.users([]string{up.User}, &found)
 	tokens := map[string][]user.TokenID{} // that each device has used
@@ -71,7 +79,15 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	}
 	if up.Push != nil {
 		same, args := s.sameInstallation(up.Push)
-		s.IDs(&others, `SELECT DISTINCT user_id FROM devices WHERE `+same+` AND user_id <> ?`, append(args, s.Stored(up.User))...)
+		var owner, device, push string
+		s.Each(`SELECT user_id, id, push FROM devices WHERE `+same+` AND user_id <> ?`,
+			append(args, s.Stored(up.User)), []any{&owner, &device, &push}, func() error {
+				var a user.Address
+				err := json.Unmarshal([]byte(push), &a)
+				others = user.Sorted(append(others, s.Plain(owner)))
+				unaddressed = append(unaddressed, Unaddressed{s.Plain(owner), device, a.Key()})
+				return err
+			})
 	}
 	switch err := s.Send(); {
 	case err != nil:
@@ -123,6 +139,7 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	case up.Remove:
 		if d != nil && d.Push != nil {
 			consents = append(consents, user.Consent{Purpose: "push", Device: up.Device})
+			out.Unaddressed = []Unaddressed{{User: u.ID, Device: d.ID}}
 		}
 		if up.Lost {
 			unknown := up.Verify && !hasHad(u, past.Consents, up.Device)
@@ -145,6 +162,7 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 		if s.useDevice(u, up.Device, tokens, now); up.Push != nil {
 			consents = append(consents, user.Consent{Purpose: "push", Device: up.Device, Given: true})
 			s.takeAddress(u.ID, up.Device, up.Push, now)
+			out.Unaddressed = unaddressed
 		}
 	}
 	if up.Push != nil || up.Remove {

@@ -35,8 +35,8 @@ type Progress struct {
 	Next  int      // the index after the last segment
 }
 
-// ProgressSince reads what has been published in a directory from the segment with an index on.
-func ProgressSince(ctx context.Context, store *storage.Store, directory string, index int) (Progress, error) {
+// ProgressSince reads what a leg has published in a directory from the segment with an index on.
+func ProgressSince(ctx context.Context, store *storage.Store, directory string, leg, index int) (Progress, error) {
 	p := Publisher{place: Place{Store: store, Directory: directory}}
 	if err := p.load(ctx); err != nil || p.Next() <= index {
 		return Progress{Next: index}, err
@@ -44,7 +44,9 @@ func ProgressSince(ctx context.Context, store *storage.Store, directory string, 
 	var files []string
 	for rendition := range p.state.Stats {
 		for _, r := range p.state.Runs {
-			if r.First >= index {
+			if r.Leg != leg {
+				continue
+			} else if r.First >= index {
 				files = append(files, path.Join(directory, initName(rendition, r.ID)))
 			}
 			for i := max(index, r.First); i < r.First+r.Count; i++ {
