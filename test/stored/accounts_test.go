@@ -77,7 +77,6 @@ func makeAccounts(c client) *accountSecrets {
 func (c client) askAccounts(s accountSecrets, found map[string]any) {
 	found["accounts"] = c.admin("GET /v1/accounts?project=default")
 	found["operators"] = c.admin("GET /v1/operators")
-	found["photo"] = digest(c.must("GET /v1/users/dora/photo", s.Laptop.Token, ""))
 	code := fmt.Sprintf(`{"code":%q}`, s.Invitation)
 	found["invitation"] = decoded[struct{ User, Name string }](c, "POST /v1/sign-in/invitation", "", code)
 
@@ -96,4 +95,6 @@ func (c client) askAccounts(s accountSecrets, found map[string]any) {
 		"refresh of operator": refresh("/v1/console/sign-in", s.Operator),
 		"passkey":             c.statusOf("POST /v1/sign-in/passkey", "", fmt.Sprintf(`{"device":"tablet","credential":%s}`, proof)),
 	}
+	laptop := decoded[signIn](c, "POST /v1/sign-in/refresh", "", fmt.Sprintf(`{"refresh_token":%q}`, s.Laptop.Refresh))
+	found["photo"] = digest(c.must("GET /v1/users/dora/photo", laptop.Token, ""))
 }

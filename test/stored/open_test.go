@@ -108,6 +108,7 @@ func testBackup(t *testing.T, folder string) {
 		olga, signIns := list["operators"].([]any)[0].(map[string]any), want.Found["sign-ins"].(map[string]any)
 		olga["devices"], olga["held"] = []any{}, true
 		signIns["token of operator"], signIns["refresh of operator"] = http.StatusUnauthorized, http.StatusForbidden
+		signIns["token of laptop"] = http.StatusUnauthorized // until it is refreshed
 	}
 	egress := want.Found["egress"].(map[string]any) // The backup lacks the second node, which had stopped.
 	egress["items"] = slices.DeleteFunc(egress["items"].([]any), func(item any) bool {
