@@ -229,6 +229,19 @@ func TestStoppedMeshReturnsWithoutItsEphemeralNodes(t *testing.T) {
 	})
 }
 
+func TestEphemeralOneOfTwoVotersWaitsForTheOther(t *testing.T) {
+	inFleet(t, "away", "axy", func(t *testing.T, f *fleet) {
+		f.awaitVoters("axy")
+		r, _, _ := f.up["a"].running()
+		require.NoError(t, r.RemoveServer("y", 0, time.Second).Error())
+		f.kill("ay")
+		time.Sleep(5 * time.Second)
+		ctx := ctx10(t)
+		require.ErrorIs(t, f.up["x"].HandOver(ctx), ErrNoLeader)
+		require.Error(t, ctx.Err(), "it has not waited")
+	})
+}
+
 // The signals that stop a whole mesh never arrive at once. Any two of its three fixed nodes are still a quorum afterwards.
 func TestStoppedMeshKeepsItsVoters(t *testing.T) {
 	for seed := range uint64(12) {
