@@ -252,11 +252,13 @@ func TestRecordingWhoseTrackFileIsGoneFails(t *testing.T) {
 func TestLegOfAnEarlierReleaseIsCopiedAfterItsUpgrade(t *testing.T) {
 	inMeshOf(t, "abc", ownDisks, func(t *testing.T, m *testMesh) {
 		m.announceProtocol(2, "a")
+		end := m.refuseMirrors() // as that release sends none
 		id := m.b.record(ofAda())
 		time.Sleep(8 * time.Second)
 		m.drain("a")
 		time.Sleep(8 * time.Second)
 		m.a.stop()
+		end()
 		last := m.nodes[m.b.find(id).Node]
 		last.mu.Lock()
 		j := last.jobs[id]
