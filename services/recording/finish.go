@@ -167,7 +167,8 @@ func (j *job) awaitUpload(ctx context.Context, upload *storage.Upload) {
 // That one has begun without the legs that have arrived since, so its files are made again.
 func (j *job) compose(ctx context.Context) ([]compose.Result, error) {
 	if c := j.composer; c != nil {
-		if <-c.done; c.err != nil || j.earlier.arrivals.Load() == 0 {
+		<-c.done
+		if r, _ := j.state(); c.err != nil || j.earlier.arrivals.Load() == 0 || !r.storesMedia() {
 			return c.results, c.err
 		}
 	}

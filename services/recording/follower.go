@@ -103,7 +103,7 @@ func (f *follower) hurry() {
 // mirrorEnd returns when another node has the recording as end is about to leave it, or none takes it.
 func (j *job) mirrorEnd(ctx context.Context, end func(*Recording)) {
 	f := j.follower
-	if r, _ := j.state(); !r.lasts() || !r.storesMedia() {
+	if r, _ := j.state(); !r.lasts() {
 		return
 	} else if f == nil {
 		f = j.newFollower()

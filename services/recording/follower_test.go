@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/services/recording/compose"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
@@ -202,6 +203,20 @@ func TestRunningBroadcastOutlastsItsDisk(t *testing.T) {
 		m.lose(m.a)
 		last := m.nodes[m.b.find(r.ID).Node]
 		for _, name := range []string{"90p_r.mp4", "90p_r_00000.m4s", "90p_r_00002.m4s", "state-a.json"} {
+			require.True(t, slices.Contains(m.keepers(name), last), name)
+			require.Len(t, m.keepers(name), 2, name)
+		}
+	})
+}
+
+func TestTracksOfAStreamOutlastTheirDisk(t *testing.T) {
+	inMeshOf(t, "abc", withoutComposer(ownDisks), func(t *testing.T, m *testMesh) {
+		id := m.b.record(Request{Kind: OfRoom, Room: "r", Job: compose.Job{AwaitsStreams: true}})
+		time.Sleep(5 * time.Second)
+		m.lose(m.a)
+		time.Sleep(5 * time.Second)
+		last := m.nodes[m.b.find(id).Node]
+		for _, name := range []string{"001-a/TR_", "002-" + string(last.id) + "/timeline"} {
 			require.True(t, slices.Contains(m.keepers(name), last), name)
 			require.Len(t, m.keepers(name), 2, name)
 		}

@@ -85,7 +85,7 @@ func (j *job) beginLeg(ctx context.Context, r *Recording) error {
 	if r.SeenAt.After(r.StartedAt) && !r.Handover && r.Records() {
 		j.wg.Go(func() { l.gap <- j.s.gapBefore(ctx, r, began) })
 	}
-	if !j.s.cfg.shared() && r.lasts() && r.storesMedia() {
+	if !j.s.cfg.shared() && r.lasts() {
 		j.follow(ctx)
 	}
 	return l.flush()

@@ -61,7 +61,7 @@ func (r *Recording) storesMedia() bool {
 
 // lacksEarlierLegs reports whether the recording's node needs files from the disks of others.
 func (r *Recording) lacksEarlierLegs(c *Config) bool {
-	return r.Leg > 1 && !c.shared() && !r.StartedAt.IsZero() && r.storesMedia()
+	return r.Leg > 1 && !c.shared() && !r.StartedAt.IsZero() && !r.Transient()
 }
 
 func (s *Service) givesLegs(node mesh.NodeID) bool {
