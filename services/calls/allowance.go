@@ -20,10 +20,10 @@ var errManyRequests = &Refusal{http.StatusTooManyRequests, "too_many", "the user
 type rateLimits struct {
 	*scope
 
-	rings, requests, searches    *ratelimit.Keyed[string] // by user
-	withdrawals, pushWithdrawals *ratelimit.Keyed[string] // by user
-	refusals                     *ratelimit.Keyed[string] // by call and identity
-	links                        *linkLimits
+	rings, requests, searches *ratelimit.Keyed[string] // by user
+	withdrawals               *ratelimit.Keyed[string] // by user
+	refusals                  *ratelimit.Keyed[string] // by call and identity
+	links                     *linkLimits
 }
 
 func newRateLimits(sc *scope) *rateLimits {
@@ -38,8 +38,6 @@ func newRateLimits(sc *scope) *rateLimits {
 		withdrawals: byUser(maxWithdrawals, withdrawalPeriod),
 		refusals:    ratelimit.NewKeyed[string](ratelimit.Per(3, 3*time.Second), maxCalls),
 		links:       newLinkLimits(),
-
-		pushWithdrawals: byUser(maxPushWithdrawals, withdrawalPeriod),
 	}
 }
 
@@ -69,6 +67,5 @@ func (rl *rateLimits) sweep(now time.Time) {
 	rl.requests.Sweep(now)
 	rl.searches.Sweep(now)
 	rl.withdrawals.Sweep(now)
-	rl.pushWithdrawals.Sweep(now)
 	rl.links.sweep(now)
 }

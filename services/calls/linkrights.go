@@ -31,7 +31,7 @@ const (
 
 var errManyWithdrawals = &Refusal{
 	http.StatusTooManyRequests, "too_many",
-	fmt.Sprintf("the user has removed %d links, co-hosts or admissions lately", maxWithdrawals),
+	fmt.Sprintf("the user has removed %d links, co-hosts, admissions or push addresses lately", maxWithdrawals),
 	"try again later, and let links expire instead",
 }
 

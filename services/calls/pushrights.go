@@ -13,9 +13,6 @@ import (
 // This file keeps a restore of the database from ringing a device whose user has turned push off there, or whose
 // address has gone to another user. Each of the two is the withdrawal of a right in the mesh's revocations.
 
-// So that no user fills the mesh's list, only so many are noted in withdrawalPeriod.
-const maxPushWithdrawals = 100
-
 func pushRight(d store.Unaddressed) string {
 	return "push " + d.User + "\x00" + d.Device + "\x00" + d.Taken
 }
@@ -30,6 +27,9 @@ func pushRights(id, device string, a *user.Address) []string {
 
 // notePushOn comes before an update that sets an address.
 func (s *Service) notePushOn(ctx context.Context, up *store.Update) error {
+	if err := s.mayGrant(up.User); err != nil {
+		return err
+	}
 	if err := s.giveBack(ctx, pushRights(up.User, up.Device, up.Push)); s.db.Placement().Replaced() != 0 {
 		return err
 	}
@@ -44,9 +44,8 @@ func (s *Service) notePushOff(ctx context.Context, up *store.Update, devices []s
 	}
 	var all []func()
 	for _, d := range devices {
-		if s.limits.pushWithdrawals.Allow(up.User, 1, now) {
-			all = append(all, func() { _ = list.Withdraw(ctx, s.project, pushRight(d), now) }) // as in noteWithdrawn
-		}
+		s.limits.withdrawals.Take(up.User, 1, now)
+		all = append(all, func() { _ = list.Withdraw(ctx, s.project, pushRight(d), now) }) // as in noteWithdrawn
 	}
 	together(all...)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/meridian-sfu/meridian/tenant/token"
 	"github.com/meridian-sfu/meridian/test/support/testbubble"
 	"github.com/meridian-sfu/meridian/test/support/testdb"
+	"github.com/meridian-sfu/meridian/test/support/testneed"
 )
 
 // backUp copies the database, and returns the function that restores it.
@@ -172,6 +173,27 @@ func TestRestoreRingsNoDeviceThatHasTurnedPushOff(t *testing.T) {
 		require.Empty(t, bob.profile().PushDropped)
 		bob.subscribe("off")
 		m.ringsByPush("bob", "phone", "again", "off")
+	})
+}
+
+func TestPushStaysOffHoweverOftenItWasTurnedOff(t *testing.T) {
+	testneed.SlowWithRace(t)
+	testbubble.Run(t, func(t *testing.T) {
+		m := newCluster(t)
+		bob := m.b.as("bob")
+		bob.subscribe("phone")
+		bob.subscribe("last")
+		restore := m.backUp()
+		address := string(m.push.Subscribe("fickle", m.b.WebPushKey()))
+		for range 1000 {
+			bob.ok("PUT", "/v1/devices/fickle", address)
+			bob.ok("DELETE", "/v1/devices/fickle", "")
+			time.Sleep(100 * time.Millisecond)
+		}
+		bob.refused(429, "too_many", "PUT", "/v1/devices/fickle", address)
+		bob.ok("DELETE", "/v1/devices/last", "")
+		restore()
+		m.ringsByPush("bob", "phone")
 	})
 }
 
