@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/bench/lab/testpasskey"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/backup"
 	"github.com/meridian-sfu/meridian/tenant/account"
@@ -137,7 +137,6 @@ func restoreDatabase(t *testing.T, nodes []*testNode, archive []byte) {
 	for i, n := range nodes {
 		if stores := n.cfg.Stores(); n.cfg.ID == m.Database.Node {
 			kill(t, n)
-			require.NoError(t, os.RemoveAll(stores.Database().File))
 			_, err := backup.Restore(t.Context(), bytes.NewReader(archive), &stores, backup.Parts{Database: true})
 			require.NoError(t, err)
 			nodes[i] = runReady(t, n.cfg)
@@ -185,12 +184,17 @@ func TestRestoredDatabaseBringsBackNoRightThatANodeKnowsToBeWithdrawn(t *testing
 
 func TestRestoreKeepsTheAuditLogAndEndsTheSignInsThatItLacks(t *testing.T) {
 	testneed.SlowWithRace(t)
+	t.Run("one node", func(t *testing.T) { restoreAfterASignIn(t, backupRegions[:1]) })
+	t.Run("several", func(t *testing.T) { restoreAfterASignIn(t, backupRegions) })
+}
+
+func restoreAfterASignIn(t *testing.T, regions []mesh.Region) {
 	inVirtualTime(t, func(t *testing.T) {
-		nodes := startMeshWith(t, withPasskeys, backupRegions...)
+		nodes := startMeshWith(t, withPasskeys, regions...)
 		alice := nodes[0].inviteMember(t, "default", `{"name":"Alice"}`, "phone")
 		time.Sleep(10 * time.Second)
 		archive, _ := nodes[0].fetchBackup(t, func() {})
-		bob := nodes[1].inviteMember(t, "default", `{"name":"Bob"}`, "phone")
+		bob := nodes[len(nodes)/2].inviteMember(t, "default", `{"name":"Bob"}`, "phone")
 		time.Sleep(5 * time.Second)
 		restoreDatabase(t, nodes, archive)
 		time.Sleep(time.Minute)
@@ -200,7 +204,7 @@ func TestRestoreKeepsTheAuditLogAndEndsTheSignInsThatItLacks(t *testing.T) {
 			require.NoError(t, alice.refresh(t, n))
 			assert.Empty(t, n.refusalCode(t, alice.Token, "GET", "/v1/users/me", nil))
 		}
-		log := nodes[2].asOperator(t, "GET", "/v1/audit?limit=200", "")
+		log := nodes[len(nodes)-1].asOperator(t, "GET", "/v1/audit?limit=200", "")
 		assert.Contains(t, log, "user/bob")
 		assert.Equal(t, 1, strings.Count(log, "database.replace"))
 	})

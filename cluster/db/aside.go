@@ -1,6 +1,7 @@
 package db
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -29,12 +30,35 @@ const (
 )
 
 // moveAside keeps a closed file for the operator, and deletes its log.
-func (d *DB) moveAside(why string) error {
-	to := filepath.Join(d.cfg.Dir, asideDir, time.Now().UTC().Format("20060102-150405-")+why+".db")
-	err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o700), os.RemoveAll(filepath.Join(d.cfg.Dir, logDir)))
-	if err == nil {
-		err = sqldb.Move(d.cfg.file(), to)
+func moveAside(file, why string) (to string, _ error) {
+	dir := filepath.Dir(file)
+	to = filepath.Join(dir, asideDir, time.Now().UTC().Format("20060102-150405.000-")+why+".db")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o700), os.RemoveAll(filepath.Join(dir, logDir))); err != nil {
+		return "", err
 	}
+	return to, sqldb.Move(file, to)
+}
+
+// Replace puts an SQLite file that sqldb.Load has filled in the place of a stopped node's. At the node's start it
+// replaces the mesh's database. Replace returns where the former file is kept, or "" if there was none.
+func Replace(ctx context.Context, file, with string) (aside string, err error) {
+	if err := sqldb.Impose(ctx, with); err != nil {
+		return "", err
+	}
+	if _, missing := os.Lstat(file); missing == nil {
+		dir := filepath.Dir(file)
+		if err := disk.CheckLinks(filepath.Join(dir, asideDir), dir); err != nil {
+			return "", err
+		}
+		if aside, err = moveAside(file, outdated); err != nil {
+			return "", err
+		}
+	}
+	return aside, sqldb.Move(with, file)
+}
+
+func (d *DB) moveAside(why string) error {
+	to, err := moveAside(d.cfg.file(), why)
 	if err == nil {
 		d.log.Error("this node's SQLite file is no copy of the calls database, and is moved aside",
 			"reason", why, "file", to)

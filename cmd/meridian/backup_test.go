@@ -13,13 +13,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
+	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/backup"
 	"github.com/meridian-sfu/meridian/services/calls/store"
 	"github.com/meridian-sfu/meridian/tenant/token"
+	"github.com/meridian-sfu/meridian/test/support/testdb"
 	"github.com/meridian-sfu/meridian/test/support/testneed"
 	"github.com/meridian-sfu/meridian/test/support/testnode"
 )
@@ -113,6 +116,38 @@ func TestCallsCopyShowsNoPassword(t *testing.T) {
 			require.NotContains(t, text+err.Error(), "hunter2")
 		}
 	}
+}
+
+func TestRestoredPostgresGetsTheLaterAuditLines(t *testing.T) {
+	former, restored := testdb.Postgres(t), testdb.Postgres(t)
+	lines := make([]audit.Line, 2*audit.MaxLimit+1)
+	for i := range lines {
+		lines[i] = audit.Line{Time: audit.TimeText(time.Unix(int64(1e9+i), 0)), Msg: "audit", Actor: "mesh"}
+	}
+	logWith := func(url string, lines []audit.Line) sqldb.AuditLog {
+		engine, err := sqldb.Open(t.Context(), sqldb.Config{Postgres: url, Create: true})
+		require.NoError(t, err)
+		t.Cleanup(func() { engine.Close() })
+		require.NoError(t, sqldb.AuditLog{Engine: engine}.Write(t.Context(), lines))
+		return sqldb.AuditLog{Engine: engine}
+	}
+	logWith(former, lines[:len(lines)-1])
+	log := logWith(restored, append(lines[:3:3], lines[len(lines)-1]))
+	for range 2 {
+		text, err := run("calls", "copy", "--audit", "--from", former, "--to", restored)
+		require.NoError(t, err)
+		require.Contains(t, text, fmt.Sprintf("has the %d audit lines", len(lines)-1))
+	}
+	found := 0
+	for q := (audit.Query{Limit: audit.MaxLimit}); found == 0 || q.Before != ""; {
+		page, err := log.Find(t.Context(), &q)
+		require.NoError(t, err)
+		require.NotEmpty(t, page.Lines)
+		found, q.Before = found+len(page.Lines), page.Next
+	}
+	require.Equal(t, len(lines), found)
+	_, err := run("calls", "copy", "--audit", "--from", "calls.db", "--to", restored)
+	require.ErrorContains(t, err, "the nodes keep the lines")
 }
 
 func TestKeysInTheEnvironmentFileAreNotOverlooked(t *testing.T) {

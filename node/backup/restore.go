@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/cluster/db"
 	"github.com/meridian-sfu/meridian/cluster/db/sqldb"
 	"github.com/meridian-sfu/meridian/cluster/kv"
 	"github.com/meridian-sfu/meridian/cluster/sharedconfig"
@@ -274,7 +275,7 @@ func (r *restore) checkDatabase(parts Parts) error {
 func (r *restore) write(ctx context.Context) (err error) {
 	n, postgres := r.node, r.node.Postgres != ""
 	if r.database && postgres {
-		if err := r.loadDatabase(ctx); err != nil {
+		if err := r.loadDatabase(ctx, n.Database()); err != nil {
 			return err
 		}
 	}
@@ -284,9 +285,10 @@ func (r *restore) write(ctx context.Context) (err error) {
 		}
 	}
 	if r.database && !postgres {
-		err := r.loadDatabase(ctx)
-		if err == nil && r.info == nil { // The database alone is restored to go back to it.
-			err = sqldb.Impose(ctx, n.Database().File)
+		if r.info == nil {
+			err = r.replaceDatabase(ctx)
+		} else {
+			err = r.loadDatabase(ctx, n.Database())
 		}
 		if err := errors.Join(err, disk.GiveToOwner(n.path("calls"), n.DataDir)); err != nil {
 			return err
@@ -320,8 +322,24 @@ func (r *restore) write(ctx context.Context) (err error) {
 // errEnough ends the reading of an archive.
 var errEnough = errors.New("enough")
 
-func (r *restore) loadDatabase(ctx context.Context) error {
-	summary, err := sqldb.Load(ctx, r.node.Database(), func(w io.Writer) error {
+// replaceDatabase takes the mesh back to the backup's database. The former file stays until the new one is whole.
+func (r *restore) replaceDatabase(ctx context.Context) error {
+	file := r.node.Database().File
+	draft := file + disk.DraftExt
+	sqldb.Remove(draft)
+	defer sqldb.Remove(draft)
+	if err := r.loadDatabase(ctx, sqldb.Config{File: draft}); err != nil {
+		return err
+	}
+	aside, err := db.Replace(ctx, file, draft)
+	if aside != "" {
+		r.say("the former file is %s for 30 days, and the audit log keeps its lines", aside)
+	}
+	return err
+}
+
+func (r *restore) loadDatabase(ctx context.Context, into sqldb.Config) error {
+	summary, err := sqldb.Load(ctx, into, func(w io.Writer) error {
 		begun := false
 		r.revived = revival{}
 		w = &rowEditor{to: w, edit: r.revived.editRow}

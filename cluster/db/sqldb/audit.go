@@ -110,6 +110,19 @@ func (a AuditLog) Find(ctx context.Context, q *audit.Query) (audit.Page, error) 
 	return page, nil
 }
 
+// CopyTo gives another log the lines that it lacks, and returns how many this one has.
+func (a AuditLog) CopyTo(ctx context.Context, other AuditLog) (lines int, _ error) {
+	for q := (audit.Query{Limit: audit.MaxLimit}); ; {
+		page, err := a.Find(ctx, &q)
+		if err == nil {
+			err = other.Write(ctx, page.Lines)
+		}
+		if lines, q.Before = lines+len(page.Lines), page.Next; err != nil || page.Next == "" {
+			return lines, err
+		}
+	}
+}
+
 // Erase makes a step of an erasure. It returns the number of the lines that it has changed, and the next step or nil.
 // erasedAt is for an erasure without a person.
 func (a AuditLog) Erase(

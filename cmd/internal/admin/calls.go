@@ -32,6 +32,7 @@ func newCallsCommand() *cobra.Command {
 
 func newCallsCopyCommand() *cobra.Command {
 	var config, from, to string
+	var onlyAudit bool
 	cmd := &cobra.Command{
 		Use:   "copy",
 		Short: "Copy the calls database from SQLite to PostgreSQL, or back",
@@ -65,13 +66,39 @@ flag, so put the URL into MERIDIAN_CALLS_DATABASE, or the password into PGPASSWO
 			if err != nil {
 				return err
 			}
+			if onlyAudit {
+				return copyAudit(cmd, source, target)
+			}
 			return copyCalls(cmd, source, target)
 		},
 	}
 	cmd.Flags().StringVarP(&config, "config", "c", "", "configuration file of the node that has led the SQLite database")
 	cmd.Flags().StringVar(&from, "from", "", "SQLite file or URL of PostgreSQL (default: the SQLite file of --config)")
 	cmd.Flags().StringVar(&to, "to", "", "URL of PostgreSQL or SQLite file (default: MERIDIAN_CALLS_DATABASE, else calls.database of --config)")
+	cmd.Flags().BoolVar(&onlyAudit, "audit", false,
+		"only add the audit lines that a restored PostgreSQL lacks of the former one; the nodes may run")
 	return cmd
+}
+
+func copyAudit(cmd *cobra.Command, source, target sqldb.Config) error {
+	if source.Postgres == "" || target.Postgres == "" {
+		return cli.UsageError("--audit copies from one PostgreSQL to another: with SQLite, the nodes keep the lines")
+	}
+	var logs [2]sqldb.AuditLog
+	for i, c := range []sqldb.Config{source, target} {
+		engine, err := sqldb.Open(cmd.Context(), c)
+		if err != nil {
+			return fmt.Errorf("%s: %w", nameDatabase(c), err)
+		}
+		defer func() { _ = engine.Close() }() // Each write was committed.
+		logs[i].Engine = engine
+	}
+	lines, err := logs[0].CopyTo(cmd.Context(), logs[1])
+	if err != nil {
+		return fmt.Errorf("not all lines were copied, so run this again: %w", err)
+	}
+	cmd.Printf("%s has the %d audit lines of %s\n", nameDatabase(target), lines, nameDatabase(source))
+	return nil
 }
 
 // parseDatabase takes all that may have a password for a URL, because errors quote the name of a file.
