@@ -20,7 +20,7 @@ const day = 24 * time.Hour
 
 // Config configures calls. It should be the same on all nodes.
 type Config struct {
-	// Database is the URL of a PostgreSQL database. Default: an SQLite file on one node.
+	// Database is the URL of a PostgreSQL database. Default: the embedded one.
 	Database string
 	// DatabaseNode founds the embedded database, whose copies then stay in its region. Default: any nodes may have one.
 	DatabaseNode mesh.NodeID

@@ -58,7 +58,7 @@ API key "` + devmesh.Key + `", secret "` + token.DevSecret + `", as LiveKit's ex
 	f.StringVar(&logLevel, "log", "info", "log level of the nodes: debug, info, warn, error")
 	f.IntVar(&basePort, "port", devmesh.BasePort, "HTTP port of the first node")
 	f.StringSliceVar(&options.Hooks, "webhook", nil, "URL that gets the events of all rooms, such as http://127.0.0.1:3000/hooks")
-	f.StringVar(&options.Database, "database", "", "URL of a PostgreSQL database for calls (default: SQLite in one of the nodes)")
+	f.StringVar(&options.Database, "database", "", "URL of a PostgreSQL database for calls (default: replicated SQLite)")
 	f.StringSliceVar(&options.PushHosts, "push-host", nil, "a further host of Web Push or UnifiedPush endpoints, such as http://127.0.0.1:2586")
 	f.StringVar(&options.Issuer, "oidc", "", "URL of an OpenID Connect provider that has the public client \"meridian\"")
 	f.BoolVar(&options.Locked, "locked", false, "status and the console require the admin token, as outside of dev; it is "+devmesh.Secret)

@@ -1,7 +1,7 @@
 # The platform for calls. All of it reaches a node with its secrets, as /etc/meridian/environment and files of keys.
 
 variable "database" {
-  description = "PostgreSQL for users and the history of calls: `{ url = \"postgres://meridian:PASSWORD@db.example.org:5432/meridian\" }`. `ca` is the server's CA as `{ pem = … }` or `{ url = … }`, and the `sslmode` that verifies it. Null: SQLite on one node."
+  description = "PostgreSQL for users and the history of calls: `{ url = \"postgres://meridian:PASSWORD@db.example.org:5432/meridian\" }`. `ca` is the server's CA as `{ pem = … }` or `{ url = … }`, and the `sslmode` that verifies it. Null: SQLite, replicated over the fixed nodes."
   type        = object({ url = string, ca = optional(object({ pem = optional(string), url = optional(string), sslmode = optional(string, "verify-full") })) })
   default     = null
   sensitive   = true

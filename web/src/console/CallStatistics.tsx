@@ -48,7 +48,9 @@ export function CallStatistics({ token, project }: { token: string; project?: st
               cells: [q.region, q.network, q.participants, q.mos.toFixed(1), `${((q.outage_ms ?? 0) / 1000).toFixed(1)} s`, percent(q.loss), ms(q.jitter_ms), ms(q.delay_ms), q.freezes.toFixed(1)],
             }))}
           />
-          <p className="console-hint">{answer.database.node ? `The database is an SQLite file on ${answer.database.node}.` : 'The database is PostgreSQL.'}</p>
+          <p className="console-hint">
+            The database is {answer.database.node ? `SQLite, led by ${answer.database.node}` : 'PostgreSQL'}.
+          </p>
         </>
       )}
     </section>

@@ -1,7 +1,7 @@
 # The database of the modules 'global' for AWS and Google Cloud; the latter links to this file.
 
 variable "database" {
-  description = "PostgreSQL for the calls platform. `{ location = \"…\" }` creates one in that region of the cloud, and takes the other inputs of the module [database](../database/README.md). `{ url = \"postgres://…\" }` uses yours. Null: SQLite on one node."
+  description = "PostgreSQL for the calls platform. `{ location = \"…\" }` creates one in that region of the cloud, and takes the other inputs of the module [database](../database/README.md). `{ url = \"postgres://…\" }` uses yours. Null: SQLite, replicated over the fixed nodes."
   type = object({
     url       = optional(string)
     location  = optional(string)

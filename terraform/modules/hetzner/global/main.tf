@@ -1,5 +1,5 @@
 variable "database" {
-  description = "Your PostgreSQL for the calls platform, since Hetzner Cloud offers none: `{ url = \"postgres://…\" }`. Null: SQLite on one node."
+  description = "Your PostgreSQL for the calls platform, since Hetzner Cloud offers none: `{ url = \"postgres://…\" }`. Null: SQLite, replicated over the fixed nodes."
   type        = object({ url = string })
   default     = null
   sensitive   = true
