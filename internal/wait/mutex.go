@@ -1,6 +1,11 @@
 package wait
 
-import "context"
+import (
+	"context"
+	"math"
+
+	"golang.org/x/sync/semaphore"
+)
 
 // Mutex is a lock that may be held across network I/O. Unlike with sync.Mutex, a waiter can give up, and virtual time advances while it waits.
 type Mutex struct{ held chan struct{} }
@@ -24,3 +29,21 @@ func (m Mutex) Do(ctx context.Context, f func() error) error {
 		return ctx.Err()
 	}
 }
+
+// RWMutex is a sync.RWMutex whose holders may sleep: virtual time advances while others wait for them.
+type RWMutex struct{ shares *semaphore.Weighted }
+
+// NewRWMutex returns an unlocked mutex.
+func NewRWMutex() RWMutex { return RWMutex{semaphore.NewWeighted(math.MaxInt64)} }
+
+// Lock waits for the readers that have come before, and holds up later ones.
+func (m RWMutex) Lock() { _ = m.shares.Acquire(context.Background(), math.MaxInt64) }
+
+// Unlock undoes Lock.
+func (m RWMutex) Unlock() { m.shares.Release(math.MaxInt64) }
+
+// RLock waits for the writers that have come before.
+func (m RWMutex) RLock() { _ = m.shares.Acquire(context.Background(), 1) }
+
+// RUnlock undoes RLock.
+func (m RWMutex) RUnlock() { m.shares.Release(1) }

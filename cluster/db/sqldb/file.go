@@ -7,11 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // File is one copy of a replicated SQLite database. Only the commands of the log change it, on the leader too. It is
@@ -22,14 +22,14 @@ type File struct {
 	damaged  atomic.Bool
 	leader   atomic.Pointer[leader] // the latest; may be nil
 
-	swap   sync.RWMutex  // held for reading during each use of engine
+	swap   wait.RWMutex  // held for reading during each use of engine, in which SQLite may sleep
 	engine *sqliteEngine // guarded by swap; nil while there is no file
 	label  Label         // guarded by swap
 }
 
 // OpenFile opens a copy, and changes nothing in it. A missing or empty file has the zero label.
 func OpenFile(ctx context.Context, name string) (*File, error) {
-	f := &File{name: name}
+	f := &File{name: name, swap: wait.NewRWMutex()}
 	return f, f.open(ctx)
 }
 

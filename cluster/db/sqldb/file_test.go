@@ -5,6 +5,8 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -99,6 +101,24 @@ func TestRefusedWorkChangesNoCopy(t *testing.T) {
 		}))
 		require.Equal(t, []string{"once"}, names)
 	}
+}
+
+// SQLite sleeps while a lock is taken. If Close stopped the virtual clock meanwhile, simulations would hang.
+func TestCloseWaitsForAReaderThatSleeps(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "calls.db")
+	require.NoError(t, Offer(t.Context(), name))
+	synctest.Test(t, func(t *testing.T) {
+		f, err := OpenFile(t.Context(), name)
+		require.NoError(t, err)
+		began := time.Now()
+		go f.use(func(*sqliteEngine) error {
+			time.Sleep(time.Second)
+			return nil
+		})
+		synctest.Wait()
+		require.NoError(t, f.Close())
+		require.Equal(t, time.Second, time.Since(began))
+	})
 }
 
 func FuzzCommands(f *testing.F) {
