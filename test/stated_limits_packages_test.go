@@ -41,12 +41,22 @@ const (
 	ingressPage  = "apps/ingress.md"
 	sessionsPage = "operations/sessions.md"
 	ingressInput = "services/ingress/internal/input"
+	auditPage    = "operations/audit.md"
+	auditBacklog = "TestRequestsAreRefusedBeforeLinesAreLost"
 	reports      = "internal/session/report"
 	strangers    = "TestStrangersAreLimitedInNumberAndTime"
 )
 
 var _ = stateLimits(
 	shownBy(configPage, "This page lists every key", "cmd/internal/config", "TestKeysHaveTheRangesOfTheManual", ""),
+
+	shownBy("apps/meetings.md", "push addresses | 1,000 in ten days", "services/calls/test",
+		"TestPushStaysOffHoweverOftenItWasTurnedOff", "for range 1000"),
+	// Requests are refused at half of these two.
+	shownBy(auditPage, "429 while 4 MiB", "internal/audit", auditBacklog, "maxBacklogBytes = 8 << 20"),
+	shownBy(auditPage, "2,048 lines wait", "internal/audit", auditBacklog, "maxWaiting = 4096"),
+	shownBy(auditPage, "10,000 a day per actor", "internal/audit", "TestAFloodLeavesTheLastSpaceToOthers",
+		"rationDaily = 10_000"),
 
 	shownBy(ingressPage, "input | 50 Mbit/s", ingressInput, "TestStreamAtTheBitrateLimitGoesOn", ""),
 	shownBy(ingressPage, "16 megapixels", "services/ingress/internal/pipeline", "TestLargestPicture", ""),
